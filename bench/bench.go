@@ -58,8 +58,8 @@ const (
 )
 
 // Keep specifies how much of an IMAP session is reused between operations. Each operation repeats
-// the remaining commands, as the user who first logged in on that connection. If anything is
-// reused, messages are not marked as seen, because the same ones are read repeatedly.
+// the rest of the session, as the user who first logged in on that connection. With KeepLogin or
+// KeepMailbox, messages are not marked as seen, because the same ones are read repeatedly.
 type Keep string
 
 // The values of Keep. The zero value means KeepNothing.
@@ -99,8 +99,8 @@ type Config struct {
 	Keep      Keep // IMAP: default KeepNothing
 
 	Groups   map[string]string // group label by user address; gaps and the timeline are also reported per group
-	Only     []string          // restricts the run to users with these labels; nil means all users
-	Timeline func(Moment)      // if set, called from one goroutine shortly after each second ends; enables Result.Timeline
+	Only     []string          // restricts the run to users with these group labels; nil means all users
+	Timeline func(Moment)      // if set, called from one goroutine with each second's results; also enables Result.Timeline
 
 	PID     int           // if set, the server process whose resource usage is measured, including its children
 	Verify  string        // if set, the pop3, pop3s, imap or imaps://host:port URL at which to check that the messages arrived
@@ -193,8 +193,8 @@ func (c *Config) validate() error {
 
 func (c *Config) addrs() []string { return strings.Split(c.Addr, ",") }
 
-// patternOK reports whether s is safe to use in a protocol command after its %d is expanded. If
-// numbered is set, the %d is required.
+// patternOK reports whether s is safe to use in a protocol command after its %d is expanded. If the
+// numbered argument is true, s must contain a %d.
 func patternOK(s string, numbered bool) bool {
 	n := len(verb.FindAllString(s, -1))
 	return n == strings.Count(s, "%") && n <= 1 && (n == 1 || !numbered) &&

@@ -11,8 +11,8 @@ import (
 )
 
 // A body line is 76 bytes plus CRLF. Every 13th line (varyEvery) has bytes unique to the message.
-// The rest are copied from a template, starting at a random line. This defeats block deduplication
-// in the file system or server, while generating a message costs little more than a copy.
+// The other lines are copied from a template, starting at a random line. This defeats block
+// deduplication in the file system or server, and costs little more than copying a fixed message.
 const (
 	lineSize      = 78
 	varyEvery     = 13
@@ -127,7 +127,7 @@ func appendToken(b []byte, run string, n int64) []byte {
 	return append(b, '.') // so that token 1 is not a prefix of token 12
 }
 
-// findToken searches text for a token of the given run and returns its message number.
+// findToken searches text for a token that contains the run ID, and returns its message number.
 func findToken(text, run string) (n int64, ok bool) {
 	_, rest, ok := strings.Cut(text, tokenPrefix+run+"-")
 	if !ok {

@@ -47,7 +47,7 @@ func newTarget(cfg Config, worker int) *target {
 	return &target{addrs: addrs, next: worker % len(addrs)}
 }
 
-// failoverTimeout is the connect timeout if there are other addresses to try.
+// failoverTimeout is the connect timeout when the server has several addresses.
 const failoverTimeout = 2 * time.Second
 
 // connect tries each address in turn and returns the first connection that succeeds.
@@ -160,7 +160,7 @@ func (c *conn) send(parts ...string) error {
 }
 
 // A throttledConn limits a connection to a number of bytes per second, in both directions combined.
-// Each chunk gets the full operation timeout.
+// The operation timeout restarts for each chunk of data.
 type throttledConn struct {
 	net.Conn
 	rate          int             // bytes per second; 0 means no limit
@@ -168,7 +168,7 @@ type throttledConn struct {
 	loadDone      <-chan struct{} // closed when the load ends, which lifts the limit
 }
 
-// throttle limits c to rate bytes per second until load ends.
+// throttle limits c to the given number of bytes per second, until the load context ends.
 func (c *conn) throttle(load context.Context, rate int, timeout time.Duration) {
 	c.mu.Lock()
 	c.net = &throttledConn{Conn: c.net, rate: rate, resetDeadline: func() { c.setTimeout(timeout) }, loadDone: load.Done()}

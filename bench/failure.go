@@ -16,7 +16,7 @@ import (
 
 // A failure is the error of a failed operation.
 type failure struct {
-	step   string // the step that failed, such as "connect" or "RCPT"
+	step   string // the protocol step that failed, such as "connect" or "RCPT"
 	reply  string // the server's reply, if any
 	err    error  // the cause, if there was no reply
 	closed bool   // the connection is no longer usable
@@ -41,8 +41,8 @@ func connLost(err error) bool {
 	return ok && (f.closed || strings.HasPrefix(f.reply, "421"))
 }
 
-// class returns the key under which the failure is counted: the step and the first words of the
-// reply. The rest is dropped because servers append queue IDs and names.
+// class returns the key under which the failure is counted: the protocol step and the first six
+// words of the reply. Later words are dropped, because they often include queue IDs and names.
 func (f *failure) class() string {
 	if f.err == nil {
 		words := strings.Fields(f.reply)
@@ -92,7 +92,7 @@ const maxClasses = 20
 
 const otherClass = "other"
 
-// classes counts failures by class.
+// classes counts failures by class (see failure.class).
 type classes map[string]class
 
 type class struct {

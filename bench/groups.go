@@ -41,7 +41,7 @@ func ReadGroups(r io.Reader) (map[string]string, error) {
 	return groups, nil
 }
 
-// labels returns the sorted labels in use and, for each user, the index of the user's label or -1.
+// labels returns the sorted group labels and, for each user, the index of that user's label or -1.
 func (u *users) labels(groups map[string]string, count int) (labels []string, groupOf []int32) {
 	if len(groups) == 0 {
 		return nil, nil

@@ -22,8 +22,8 @@ const (
 	buckets = (maxBits-subBits-1)*sub + 2*sub
 )
 
-// bucket returns the index of the bucket for v. Values below 2*sub have a bucket each; above that
-// there are sub buckets per doubling.
+// bucket returns the index of the bucket for v. Each value below 256 ns has its own bucket. Above
+// that, each doubling of the value is divided into 128 buckets.
 func bucket(v time.Duration) int {
 	u := min(uint64(max(v, 0)), 1<<maxBits-1)
 	if u < 2*sub {

@@ -59,8 +59,8 @@ func (s *imapSession) operate(ctx context.Context, op *operation) error {
 	return s.command("STORE", "STORE "+newest(s.count, n)+` +FLAGS (\Seen)`, nil)
 }
 
-// begin logs in unless the session is already open. In a closed loop, the setup of a reused session
-// is excluded from the first operation's latency.
+// begin logs in unless the session is already open. In a closed loop, if the session will be
+// reused, the time to set it up is excluded from the first operation's latency.
 func (s *imapSession) begin(ctx context.Context, op *operation) error {
 	if s.c != nil {
 		s.c.setTimeout(s.cfg.Timeout)
@@ -80,7 +80,7 @@ func (s *imapSession) begin(ctx context.Context, op *operation) error {
 	return nil
 }
 
-// newest returns the sequence set of the last n of count messages.
+// newest returns the IMAP sequence set for the last n messages in a mailbox of size count.
 func newest(count, n int) string { return strconv.Itoa(count-n+1) + ":" + strconv.Itoa(count) }
 
 func (s *imapSession) login(ctx context.Context, user int) error {
@@ -102,7 +102,7 @@ func (s *imapSession) connect(ctx context.Context) error {
 
 func (s *imapSession) use(c *conn) { s.c, s.r.r, s.tag = c, c.r, 0 }
 
-// authenticate logs in on a new connection.
+// authenticate sends STARTTLS if configured, and logs in.
 func (s *imapSession) authenticate(user int) error {
 	if s.cfg.TLS == StartTLS {
 		if err := s.command("STARTTLS", "STARTTLS", nil); err != nil {
@@ -155,8 +155,8 @@ func (s *imapSession) read(n int, op *operation) error {
 	return nil
 }
 
-// command sends a command and reads its responses. If untagged is not nil, it is called for each
-// untagged response, which is in s.r.
+// command sends a command and reads its responses. If the untagged callback is not nil, it is
+// called for each untagged response, and can read that response from s.r.
 func (s *imapSession) command(step, text string, untagged func()) error {
 	s.tag++
 	tag := "b" + strconv.Itoa(s.tag)

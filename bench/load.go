@@ -26,19 +26,19 @@ type operation struct {
 	planned time.Time // latency is measured from this time
 
 	submitted time.Time // when the final dot of the message was sent
-	ended     time.Time // set by done, at the latest when do returns
+	ended     time.Time // set by operation.done before session.do returns, or else just afterward
 	outcome   outcome
 	bytes     int64 // message bytes sent or read
 	short     bool  // the mailbox had fewer messages than requested
 }
 
-// done ends the latency measurement.
+// done marks the operation as ended, which stops its latency measurement.
 func (o *operation) done() { o.ended = time.Now() }
 
 // drainTimeout is how long queued operations may continue after the run's duration has elapsed.
 const drainTimeout = 10 * time.Second
 
-// A load schedules operations. Its run method may be called only once.
+// A load starts operations in an open or closed loop. Its run method may be called only once.
 type load struct {
 	conns    int
 	rate     float64 // 0 means a closed loop

@@ -16,8 +16,9 @@ import (
 )
 
 // MixConfig describes a mixed workload: the server's addresses, the number of users and the
-// duration of each phase. A run consists of load steps ("loads"), each at a constant multiple of
-// the profile's traffic. Sink, Users and the addresses that the profile uses are required.
+// duration of each phase. A profile defines how users behave. A run consists of load steps ("loads"
+// for short), each at a constant multiple of the profile's traffic. Sink, Users and the addresses
+// that the profile uses are required.
 type MixConfig struct {
 	Profile    string // sm01 (default), imap or today
 	SMTP       string // host:port for inbound mail; this and the next three may be comma-separated lists, used round-robin
@@ -36,7 +37,7 @@ type MixConfig struct {
 	Empty       bool   // delete all of these users' mail first
 
 	Compression float64       // time compression: the speed-up relative to real time; default 1
-	Loads       []float64     // loads to run in order, as multiples of the profile's load; default 0.8, 1, 1.2
+	Loads       []float64     // traffic of each load step, in order, as a multiple of the profile's; default 0.8, 1, 1.2
 	Capacity    bool          // search for the highest load that passes, to within 10%, starting at Loads[0] (default 1)
 	Warmup      time.Duration // unmeasured time at the start of each load; default 10m
 	Measure     time.Duration // default 1h
@@ -45,7 +46,7 @@ type MixConfig struct {
 	Sessions    int           // maximum concurrent sessions; default 10,000
 	Seed        uint64
 
-	About   string // name and version of the server
+	About   string // description of the server for the report, such as its name and version
 	Version string // version of the calling program
 
 	Earlier *MixResult // if set, an interrupted run to resume; the settings must match, and completed loads are skipped
@@ -54,7 +55,7 @@ type MixConfig struct {
 	// existing data and returns the new process IDs, so that the first load starts with cold
 	// caches.
 	Restart func(context.Context) (pids []int, err error)
-	Done    func(*MixResult) error // if set, called after each load with the results so far, usable as Earlier; an error ends the run
+	Done    func(*MixResult) error // if set, called after each load step with the results so far, which can be saved to resume the run; an error ends the run
 
 	PID      int            // as in Config
 	MorePIDs []int          // additional processes, if the server consists of several
@@ -80,7 +81,7 @@ func (c MixConfig) withDefaults() (MixConfig, error) {
 }
 
 const (
-	minMixUsers = 20 // the maximum number of recipients of a message
+	minMixUsers = 20 // a message can have up to 20 recipients
 	maxLoads    = 100
 	maxLoad     = 1000
 )
@@ -177,13 +178,13 @@ func newMix(cfg MixConfig) (*mix, error) {
 	return m, nil
 }
 
-// checkReachable checks that every address in an address list accepts connections. Otherwise
+// checkReachable checks that every configured server address accepts connections. Otherwise
 // failover would silently turn a three-node test into a two-node test.
 func (m *mix) checkReachable(ctx context.Context) error {
 	for _, cfg := range []Config{m.incoming, m.outgoing, m.reading} {
 		addrs := cfg.addrs()
 		if len(addrs) == 1 {
-			continue // its first use follows shortly and gives a better error
+			continue // a single address is used soon anyway, and fails with a clearer error then
 		}
 		for _, cfg.Addr = range addrs {
 			c, err := dial(ctx, &cfg, newTarget(cfg, 0))
@@ -294,12 +295,12 @@ func (m *mix) runLoads(ctx context.Context, res *MixResult) error {
 	return nil
 }
 
-// specMaxLoad is the highest load in SPECmail2001, which sizes its mailboxes for a load of 1.
+// specMaxLoad is the highest load that SPECmail2001 runs. It sizes mailboxes for a load of 1.
 const specMaxLoad = 1.2
 
 // recheckInterval returns the minimum time between checks of a frequently polled mailbox (see
-// mailboxPool). Above specMaxLoad it shrinks in proportion to the load. Otherwise those mailboxes
-// would run out, and repeat checks, which should find no mail, would go to other mailboxes.
+// mailboxPool). Above specMaxLoad, the interval shrinks as the load grows. Otherwise too few of
+// those mailboxes would be due, and repeat checks would go to other mailboxes and find mail there.
 func (m *mix) recheckInterval(load float64) time.Duration {
 	return m.compressed(m.profile.recheckSeconds / max(load/specMaxLoad, 1))
 }
@@ -340,7 +341,7 @@ func (p *period) target(cfg Config, worker int) *target {
 }
 
 // run runs the load step. If the server process exits during the step, run returns both the
-// measurements and an error. If ctx has also ended, it omits the error.
+// measurements and an error. If the run was interrupted (ctx has ended), the error is nil.
 func (p *period) run(ctx context.Context, r *rand.Rand) (*MixLoad, error) {
 	p.remote.begin()
 	before, err := p.cfg.serverUsage()
@@ -421,8 +422,8 @@ func (p *period) measured(at time.Time) bool {
 	return since >= 0 && since < p.cfg.Measure
 }
 
-// arrivals starts the sessions of one stream until the load ends, and passes ctx to them. Arrivals
-// are a Poisson process.
+// arrivals starts sessions of kind s at random times (a Poisson process) until the load step ends.
+// The sessions run under ctx.
 func (p *period) arrivals(ctx context.Context, s stream, r *rand.Rand) {
 	rate := p.profile.rates[s] * float64(p.cfg.Users) * p.load * p.cfg.Compression
 	if rate == 0 {

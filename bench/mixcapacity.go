@@ -4,7 +4,7 @@ import "math"
 
 const (
 	minLoad         = 0.01
-	searchPrecision = 1.1 // final ratio between the failing and the passing load
+	searchPrecision = 1.1 // the search ends when the lowest failing load is at most this multiple of the highest passing one
 )
 
 // bracket returns the lowest load that failed, and the highest load below it that passed. Either is
@@ -23,8 +23,8 @@ func bracket(done []MixLoad) (passed, failed float64) {
 	return passed, failed
 }
 
-// search returns the next load to try. It starts at first and never exceeds limit. more is false
-// once the capacity is known.
+// search returns the next load to try in a capacity search, which starts at the load given by first
+// and never exceeds limit. The boolean result is false once the capacity is known.
 func search(done []MixLoad, first, limit float64) (load float64, more bool) {
 	passed, failed := bracket(done)
 	switch {
@@ -38,7 +38,7 @@ func search(done []MixLoad, first, limit float64) (load float64, more bool) {
 	return math.Sqrt(passed * failed), failed > searchPrecision*passed
 }
 
-// next returns the load that follows the completed ones.
+// next returns the load that follows the completed ones, or false if the run is finished.
 func (c *MixConfig) next(done []MixLoad) (load float64, more bool) {
 	if c.Capacity {
 		return search(done, c.Loads[0], min(maxLoad, maxRate/c.profile().rate(c.Users, c.Compression)))

@@ -17,8 +17,8 @@ import (
 	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
-// settleTimeout is how long to wait for accepted mail while no deliveries are observed. A server
-// with a queue accepts mail much faster than it delivers it.
+// settleTimeout is how long to keep waiting for accepted mail after the last observed delivery. The
+// wait is needed because a server with a queue accepts mail much faster than it delivers it.
 const settleTimeout = time.Minute
 
 // prepare fills the mailboxes to the steady state of the workload and returns the number of
@@ -192,8 +192,8 @@ func (m *mix) checkSteady(held []int) error {
 // prepareConns is the number of concurrent sessions used to fill and count mailboxes.
 const prepareConns = 16
 
-// forEachUser processes all users concurrently and stops at the first error. Each worker calls work
-// once, to get a function that processes one user and a function that cleans up.
+// forEachUser processes all users concurrently and stops at the first error. Each worker calls the
+// work function once, to get one function that processes a user and another that cleans up.
 func (m *mix) forEachUser(ctx context.Context, phase string, work func(ctx context.Context, worker int) (do func(user int) error, end func())) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -283,8 +283,8 @@ func (s *imapSession) empty() (left int, err error) {
 	return 0, s.command("LOGOUT", "LOGOUT", nil)
 }
 
-// scan logs in to each mailbox, calls end to finish the session, and returns the message counts.
-// After the first load has started, it skips unresponsive nodes and uses the remaining ones.
+// scan logs in to each mailbox, runs the given mailboxReader method, and returns the message
+// counts. Once the first load step has started, scan skips nodes that do not respond.
 func (m *mix) scan(ctx context.Context, phase string, end func(mailboxReader) (int, error)) ([]int, error) {
 	held := make([]int, m.cfg.Users)
 	err := m.forEachUser(ctx, phase, func(ctx context.Context, worker int) (func(int) error, func()) {
@@ -394,7 +394,7 @@ func (m *mix) resetMailboxes(ctx context.Context) error {
 }
 
 // waitQuiet waits until the server stops delivering mail and returns the message count of each
-// mailbox. If any count is below want, it waits up to the settle timeout for more.
+// mailbox. If a mailbox has fewer than want[user] messages, it waits up to settleTimeout longer.
 func (m *mix) waitQuiet(ctx context.Context, want []int) ([]int, error) {
 	before := int64(-1)
 	for since := time.Now(); ; {

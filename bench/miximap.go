@@ -33,8 +33,8 @@ const (
 	actExpunge
 )
 
-// actionWeights are the frequencies in James Gatling's Thunderbird scenario. APPEND is omitted
-// because that scenario uses it to simulate delivery.
+// actionWeights are the relative frequencies of the actions in Apache James's Gatling scenario for
+// Thunderbird. APPEND is omitted, because that scenario uses it only to simulate delivery.
 var actionWeights = distribution{
 	{int(actStatus), 30}, {int(actIdle), 15}, {int(actQuota), 9}, {int(actHeaders), 9}, {int(actBody), 9}, {int(actNoop), 8},
 	{int(actUnseen), 2}, {int(actDeleted), 2}, {int(actSelect), 2}, {int(actSeen), 2}, {int(actList), 1}, {int(actReselect), 1},
@@ -106,7 +106,7 @@ func (b *imapClient) begin(ctx context.Context, planned time.Time) error {
 	if err != nil {
 		return err
 	}
-	if err = b.capabilities(ctx); err != nil { // they change after login
+	if err = b.capabilities(ctx); err != nil { // capabilities change after login
 		return err
 	}
 	var commands []string
@@ -133,7 +133,6 @@ func (b *imapClient) begin(ctx context.Context, planned time.Time) error {
 	return err
 }
 
-// capabilities refreshes the server's capabilities.
 func (b *imapClient) capabilities(ctx context.Context) error {
 	return b.do(ctx, "CAPABILITY", "CAPABILITY", func() {
 		if rest, ok := bytes.CutPrefix(b.s.r.text, []byte("* CAPABILITY ")); ok {
@@ -168,8 +167,8 @@ func (b *imapClient) do(ctx context.Context, step, text string, untagged ...func
 	return err
 }
 
-// doAll runs commands in order. It stops at the first failure, so that one cause is not counted
-// several times.
+// doAll runs commands in order. It stops at the first failure, so that a single problem is not
+// counted as several failures.
 func (b *imapClient) doAll(ctx context.Context, commands ...string) error {
 	for _, text := range commands {
 		step, _, _ := strings.Cut(text, " ")
@@ -180,7 +179,7 @@ func (b *imapClient) doAll(ctx context.Context, commands ...string) error {
 	return nil
 }
 
-// trimMailbox deletes the oldest messages until profile.keeps remain, so mailboxes do not grow.
+// trimMailbox deletes the oldest messages, leaving profile.keeps, so that mailboxes do not grow.
 func (b *imapClient) trimMailbox(ctx context.Context) error {
 	excess := len(b.uids) - b.profile.keeps
 	if excess <= 0 {
@@ -238,7 +237,7 @@ func (b *imapClient) perform(ctx context.Context, a action) error {
 	return b.do(ctx, "NOOP", "NOOP")
 }
 
-// idle waits in IDLE (RFC 2177).
+// idle stays in IDLE (RFC 2177) for d, or until the load step ends.
 func (b *imapClient) idle(ctx context.Context, d time.Duration) error {
 	if !b.offers("IDLE") {
 		return nil
@@ -291,8 +290,8 @@ func (b *imapClient) stayIdle(ctx context.Context) error {
 	}
 }
 
-// startIdleSessions maintains the long-lived IDLE sessions until ctx ends. Their starts are spread
-// over the warm-up, and failed sessions reconnect.
+// startIdleSessions starts the long-lived IDLE sessions, spreading them over the warm-up. They run
+// until ctx ends, and reconnect after a failure.
 func (p *period) startIdleSessions(ctx context.Context, r *rand.Rand) {
 	count := int(float64(p.cfg.Users) * p.profile.idleShare)
 	for user := range count {

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// A mailboxPool hands out mailboxes to sessions. A few mailboxes (the retry pool) are polled
+// A mailboxPool assigns mailboxes to sessions. A few mailboxes (the retry pool) are polled
 // repeatedly; the rest (the random pool) are picked at random. POP3 allows one session per mailbox,
-// so an open mailbox is never handed out again. The pool is safe for concurrent use.
+// so a mailbox is not assigned again while it is open. It is safe for concurrent use.
 type mailboxPool struct {
 	interval time.Duration // minimum time between checks of a mailbox in the retry pool
 
@@ -53,8 +53,8 @@ func newMailboxPool(users int, p *profile, interval time.Duration, r *rand.Rand)
 	return b
 }
 
-// acquire picks a free mailbox and returns a function that releases it. ok is false if too many
-// mailboxes are open.
+// acquire picks a free mailbox and returns its user and a function that releases it. It returns
+// false if it cannot find a free mailbox.
 func (b *mailboxPool) acquire(s stream, r *rand.Rand) (user int, release func(), ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -76,8 +76,8 @@ func (b *mailboxPool) acquire(s stream, r *rand.Rand) (user int, release func(),
 	return 0, nil, false
 }
 
-// dueLocked removes and returns the least recently checked user in the retry pool. ok is false if
-// no user is due. Reserved mailboxes are skipped, because a reservation can last for minutes.
+// dueLocked removes and returns the least recently checked user in the retry pool, or false if no
+// user is due. It skips mailboxes that a delivery probe has reserved, which can last for minutes.
 func (b *mailboxPool) dueLocked() (user int, ok bool) {
 	for i, c := range b.retry {
 		if time.Since(c.last) < b.interval {

@@ -29,10 +29,10 @@ type profile struct {
 var profiles = []*profile{&sm01, &imapProfile, &today}
 
 // imapProfile models users who leave their mail on the server. SPECmail2009 specifies 4.8 sessions
-// per user per hour, but their commands are not published. Sessions therefore follow James
-// Gatling's scenario: one action every ten seconds for two minutes (the time that Domino users
-// spend reading). Mail is sent and received as in sm01, but over a LAN. Mailboxes hold 30 messages,
-// as in Dovecot's imaptest.
+// per user per hour, but does not publish their commands. Sessions therefore follow Apache James's
+// Gatling scenario: one action every ten seconds for two minutes (the time that users of the Domino
+// mail server spend reading). Mail is sent and received as in sm01, but over a LAN. Mailboxes hold
+// 30 messages, as in Dovecot's imaptest.
 var imapProfile = profile{
 	name:        "imap",
 	label:       "SM01-profile mail read via IMAP, not a SPECmail result",
@@ -44,10 +44,10 @@ var imapProfile = profile{
 	protocol:    IMAP, actions: 12, keeps: 30,
 }
 
-// today is imapProfile with the message sizes that Deutsche Telekom measured on a billion messages
-// in 2017. Each size represents a range, and the largest is chosen to give the published mean of
-// 194 kB. Half of the users have a phone or mail client in IDLE. The study did not include message
-// rates, so those are the same as in imapProfile.
+// The today profile is imapProfile with the message sizes that Deutsche Telekom measured on a
+// billion messages in 2017. Each size represents a range, and the largest is chosen to give the
+// published mean of 194 kB. Half of the users have a phone or mail client in IDLE. The study did
+// not include message rates, so those are the same as in imapProfile.
 var today = profile{
 	name:  "today",
 	label: "2017 message sizes, read via IMAP, not a SPECmail result",
@@ -106,9 +106,9 @@ func (p *profile) longestTransfer() time.Duration {
 	return time.Duration(p.sizes[len(p.sizes)-1].value) * time.Second / modemRate
 }
 
-// steadyState returns the long-run distribution of messages per mailbox. For the given fraction of
-// mailboxes, the ratio of new messages to mail checks is arrivals:checks. For the other mailboxes
-// it is restArrivals:restChecks.
+// steadyState returns the long-run distribution of messages per mailbox. The first argument is the
+// fraction of mailboxes in which the ratio of new messages to mail checks is arrivals:checks. In
+// the other mailboxes, that ratio is restArrivals:restChecks.
 func steadyState(fraction, arrivals, checks, restArrivals, restChecks float64) distribution {
 	const maxMessages = 29
 	r, q := arrivals/(arrivals+checks), restArrivals/(restArrivals+restChecks)
@@ -149,8 +149,8 @@ func (s distribution) deviation() float64 {
 	return math.Sqrt(sum / s.sum())
 }
 
-// maxGap returns the value at which the cumulative distribution of held differs most from s, and
-// both cumulative fractions at that value. The values of s must be 0, 1, 2 and so on.
+// maxGap compares the observed message counts with s, whose values must be 0, 1, 2 and so on. It
+// returns the value at which their cumulative distributions differ most, and both fractions there.
 func (s distribution) maxGap(held []int) (value int, got, expected float64) {
 	have := make([]float64, len(s))
 	for _, n := range held {
@@ -168,7 +168,6 @@ func (s distribution) maxGap(held []int) (value int, got, expected float64) {
 	return value, got, expected
 }
 
-// draw returns a random value from the distribution.
 func (s distribution) draw(r *rand.Rand) int {
 	at := r.Float64() * s.sum()
 	for _, e := range s {

@@ -38,7 +38,7 @@ const (
 )
 
 // functionRows lists the result rows in order. Rows for POP3 or IMAP appear only if the profile
-// uses that protocol. No profile sets a limit for logins; they are shown because their cost depends
+// uses that protocol. Logins have no response time limit; they are shown because their cost depends
 // on the password hash.
 var functionRows = [functions]struct {
 	name, limit string
@@ -74,7 +74,7 @@ type mixRecorder struct {
 	seen        [functions]observed
 	done        int64 // measured sessions that succeeded
 	failed      int64
-	notStarted  int64 // subset of failed
+	notStarted  int64 // failed sessions that the generator could not start
 	interrupted int64
 	all         int64
 	allFailed   int64
@@ -108,7 +108,7 @@ func (r *mixRecorder) nowLocked() *MixMoment {
 	return &r.moments[min(max(i, 0), len(r.moments)-1)]
 }
 
-// observed holds the response times of one function.
+// observed holds the response times of one kind of request.
 type observed struct {
 	n      int64
 	within int64     // responses within the limit
@@ -135,8 +135,8 @@ func (r *mixRecorder) observe(f function, took time.Duration, size int64, err er
 	}
 }
 
-// Errors for sessions that were still running when their context ended. errInterrupted does not
-// count against the server. errNotDone, for a session that runs long past the load step, does.
+// Errors for sessions that were still running when their context ended. errNotDone, for a session
+// that ran long past the end of the load step, counts against the server; errInterrupted does not.
 var (
 	errInterrupted = errors.New("interrupted")
 	errNotDone     = rejected("end", "still running after the grace period")
@@ -144,7 +144,7 @@ var (
 
 func isInterrupt(err error) bool { return errors.Is(err, errInterrupted) }
 
-// attribute replaces an error that occurred after ctx ended with the reason why ctx ended.
+// attribute returns err, unless ctx has ended, in which case it replaces err with the reason.
 func attribute(ctx context.Context, err error) error {
 	switch {
 	case err == nil || ctx.Err() == nil:

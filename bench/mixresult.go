@@ -24,8 +24,8 @@ type MixResult struct {
 	ColdStart   bool              `json:"cold_start"`       // the server was restarted after the fill
 	FirstLogins Latency           `json:"first_log_ins_ms"` // measured before the loads, because servers cache verified passwords
 	Loads       []MixLoad         `json:"loads"`
-	Searched    bool              `json:"capacity_searched,omitempty"`           // the loads were chosen by a capacity search
-	Capacity    float64           `json:"capacity_messages_per_minute,omitzero"` // the highest passing load, if Searched
+	Searched    bool              `json:"capacity_searched,omitempty"`           // the loads were chosen by a capacity search (MixConfig.Capacity)
+	Capacity    float64           `json:"capacity_messages_per_minute,omitzero"` // result of a capacity search: the highest passing load, in messages per minute
 	Interrupted bool              `json:"interrupted,omitempty"`                 // the last load was interrupted
 	Broken      string            `json:"broken_off_by,omitempty"`               // the error that aborted the run, if any
 }
@@ -49,30 +49,30 @@ type MixSettings struct {
 	Sessions    int     `json:"sessions_at_most"`
 }
 
-// A MixLoad is the result of one load.
+// A MixLoad is the result of one load step.
 type MixLoad struct {
-	Load      float64        `json:"load"`                      // multiple of the profile's load
-	Faster    float64        `json:"time_compression"`          // time compression multiplied by Load
+	Load      float64        `json:"load"`                      // multiple of the profile's traffic
+	Faster    float64        `json:"time_compression"`          // effective speed-up: time compression multiplied by Load
 	Messages  float64        `json:"messages_per_minute"`       // load as the profile defines it: 200 users count as one message per minute
 	PerSecond float64        `json:"sessions_per_second"`       // scheduled rate
 	Pass      bool           `json:"pass"`                      // every row passed and the measurement was completed
-	Own       bool           `json:"generator_limit,omitempty"` // the load failed only because the generator could not start sessions or ran out of CPU
+	Own       bool           `json:"generator_limit,omitempty"` // the step failed only because of the generator's own limits: it could not start sessions or ran out of CPU
 	Rows      []MixRow       `json:"rows"`
 	Sessions  int64          `json:"sessions"` // measured sessions that finished
 	Failed    int64          `json:"failed"`
 	Unsure    int64          `json:"unsure,omitempty"` // deliveries and deletions that the server did not confirm; each can mask a lost message
 	Cut       int64          `json:"cut"`              // sessions ended by an interrupt; only their late replies are counted
 	Failures  []FailureClass `json:"failures,omitempty"`
-	LostOf    []string       `json:"mailboxes_with_lost_mail,omitempty"` // at most ten
+	LostOf    []string       `json:"mailboxes_with_lost_mail,omitempty"` // addresses of up to ten mailboxes that lost mail
 
 	FailedAt    map[string]int64 `json:"failed_at,omitempty"`             // failed sessions by server address
 	Missed      map[string]int64 `json:"connections_not_taken,omitempty"` // failed connection attempts by address; they were retried at another address
 	Interrupted bool             `json:"interrupted,omitempty"`           // the measurement was not completed
 
 	Timeline  []MixMoment `json:"timeline,omitempty"`
-	Generator float64     `json:"generator_cpu_share"`               // fraction of the machine's CPU time
-	Server    *ServerUse  `json:"server,omitempty"`                  // per session
-	Flushes   float64     `json:"disk_flushes_per_message,omitzero"` // for all disks of the machine; set only if Server is set
+	Generator float64     `json:"generator_cpu_share"`               // fraction of the machine's CPU time that the load generator used
+	Server    *ServerUse  `json:"server,omitempty"`                  // the server's resource usage per session
+	Flushes   float64     `json:"disk_flushes_per_message,omitzero"` // disk flushes per message, on all disks of the machine; 0 if Server is nil
 }
 
 // A MixMoment is one interval in the timeline of a load.
@@ -145,10 +145,10 @@ const (
 	localRow  = "local delivery"
 )
 
-// usersPerMessage is how many users of the profile generate one message per minute.
+// usersPerMessage is the number of users who together generate one message per minute.
 const usersPerMessage = 200
 
-// uncounted replaces the count of lost messages if the mailboxes could not be read after a load.
+// uncounted is used as the number of lost messages if the mailboxes could not be read.
 const uncounted = -1
 
 // result summarizes the load, given the number of lost messages. All sessions must have ended.
@@ -238,7 +238,7 @@ type mailCounts struct {
 	growth      []atomic.Int64 // minimum net growth of each mailbox if no mail is lost
 }
 
-// endOfData is the step at which a message may have been accepted even though no reply arrived.
+// endOfData is the SMTP step after which a message may have been accepted even without a reply.
 const endOfData = "end of DATA"
 
 // addSent records a message sent to the given users. err is the result of the transaction.
@@ -285,8 +285,8 @@ func (p *period) countLost(ctx context.Context) (lost int64, err error) {
 	return missing(want, held), nil
 }
 
-// missing returns the total number of messages that the mailboxes lack compared with want. Extra
-// messages in one mailbox cannot hide missing ones in another.
+// missing returns the total number of messages by which the mailboxes fall short of their expected
+// counts. Extra messages in one mailbox cannot hide missing ones in another.
 func missing(want, held []int) (n int64) {
 	for user := range want {
 		n += int64(max(want[user]-held[user], 0))

@@ -56,8 +56,8 @@ func (v *mixSession) lineRate() int {
 	return modemRate
 }
 
-// recipients picks the recipients of a message. Users write to local and remote recipients; remote
-// servers only write to local ones.
+// recipients picks the recipients of a message. Users send to local and remote recipients; remote
+// servers send only to local ones.
 func (v *mixSession) recipients() (local []int, remote []string) {
 	chosen := make(map[int]bool)
 	for range v.profile.recipients.draw(v.rng) {
@@ -180,8 +180,8 @@ func (v *mixSession) data(s *smtpSession, to string, number int64) (size int, er
 	return size, err
 }
 
-// probe measures delivery time: it polls a mailbox until the message appears. began is when the
-// server accepted it. Polling outlasts the load step, so that slow deliveries are counted too.
+// probe measures delivery time: it polls a mailbox until the message appears. The server accepted
+// the message at time began. Polling continues after the load step, so slow deliveries count too.
 func (v *mixSession) probe(user int, number int64, began time.Time) {
 	ctx, pause := v.runCtx, 50*time.Millisecond
 	s := v.reader(newTarget(v.reading, int(number)))

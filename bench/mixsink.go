@@ -15,7 +15,7 @@ import (
 // recipients. Each recipient address is numbered, so a duplicate delivery counts once.
 type remoteSink struct {
 	domain     string
-	run        string // part of every measured address, because the server may still be retrying mail from an earlier run
+	run        string // run ID, included in every measured address, because the server may still be retrying mail from an earlier run
 	sink       *sink
 	unmeasured atomic.Int64 // number of unmeasured addresses issued
 
@@ -100,7 +100,7 @@ func (e *remoteSink) total() int64 {
 	return e.numReceived
 }
 
-// mark sets the bits of the measured recipients. set must point to a field guarded by mu.
+// mark adds the measured recipients to a bit set, which must be e.accepted or e.received.
 func (e *remoteSink) mark(recipients []string, set *[]uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -114,7 +114,7 @@ func (r *MixRow) title() string {
 	return r.Name
 }
 
-// needed formats the threshold.
+// needed formats the row's pass threshold.
 func (r *MixRow) needed() string {
 	switch {
 	case r.Needed == 0:
@@ -160,7 +160,6 @@ func (r *MixRow) quantiles() []string {
 	return list
 }
 
-// remarks returns additional notes about the load.
 func (l *MixLoad) remarks() (list []string) {
 	if l.Cut > 0 {
 		list = append(list, fmt.Sprintf("%d sessions were cut short by the interrupt; only their late replies are counted", l.Cut))

@@ -58,7 +58,7 @@ func (s *pop3Session) connect(ctx context.Context) error {
 	return err
 }
 
-// authenticate logs in on a new connection.
+// authenticate sends STLS if configured, and logs in.
 func (s *pop3Session) authenticate(user int) error {
 	if s.cfg.TLS == StartTLS {
 		if _, err := s.command("STLS", "STLS\r\n"); err != nil {
@@ -107,8 +107,8 @@ func (s *pop3Session) retrieve(i int, op *operation) error {
 	return err
 }
 
-// top reads the header of message i into keep. TOP is optional (RFC 1939, section 7), so top falls
-// back to RETR and keeps the start of the message.
+// top appends the header of message i to *keep. Servers need not support TOP (RFC 1939, section 7),
+// so on failure it uses RETR and appends the start of the message.
 func (s *pop3Session) top(i int, keep *[]byte) error {
 	number := strconv.Itoa(i)
 	_, err := s.command("TOP", "TOP ", number, " 0\r\n")

@@ -19,7 +19,6 @@ type usage struct {
 	resident int64         // current resident memory in bytes
 }
 
-// add adds the usage of another process.
 func (u *usage) add(v usage) {
 	u.cpu, u.resident = u.cpu+v.cpu, u.resident+v.resident
 	if u.written < 0 || v.written < 0 {
@@ -34,7 +33,7 @@ const tick = 10 * time.Millisecond
 
 func procFS() fs.FS { return os.DirFS("/proc") }
 
-// machine describes the local machine, using proc where available.
+// machine describes the local machine, with details from /proc if available.
 func machine(proc fs.FS) string {
 	text := fmt.Sprintf("%d CPUs", runtime.NumCPU())
 	if model := procField(proc, "cpuinfo", "model name"); model != "" {
@@ -53,7 +52,7 @@ func machine(proc fs.FS) string {
 // procField returns the value of the first "field: value" line in file, or "" if there is no such
 // line.
 func procField(proc fs.FS, file, field string) string {
-	text, _ := fs.ReadFile(proc, file) // not every system has it
+	text, _ := fs.ReadFile(proc, file) // the file is missing on some systems
 	for line := range strings.Lines(string(text)) {
 		if key, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(key) == field {
 			return strings.TrimSpace(value)
@@ -81,8 +80,8 @@ func readUsage(proc fs.FS, pid int) (usage, error) {
 	return sum, nil
 }
 
-// descends reports whether p is root or one of its descendants. The depth limit guards against a
-// cycle in a process table that changed while being read.
+// descends reports whether process p is the process root or a descendant of it. The depth limit
+// guards against a cycle in a process table that changed while being read.
 func descends(all map[int]procStat, p, root int) bool {
 	for range 64 {
 		if p == root {

@@ -83,8 +83,8 @@ func (r *recorder) start(at time.Time) {
 	}
 }
 
-// moments returns the completed timeline entries from index first onward. The recorder must have a
-// timeline.
+// moments returns the completed timeline entries, starting at the given index. The recorder must
+// have a timeline.
 func (r *recorder) moments(first int, now time.Time) []Moment {
 	r.mu.Lock()
 	defer r.mu.Unlock()

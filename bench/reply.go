@@ -99,8 +99,8 @@ func readPOP3Reply(r *bufio.Reader) (ok bool, text []byte, err error) {
 	return false, nil, malformed(line)
 }
 
-// readPOP3Body reads a multi-line reply up to the final dot and returns its size. If keep is not
-// nil, the first maxKept bytes are appended to it.
+// readPOP3Body reads a multi-line reply up to the final dot and returns its size. If the keep
+// pointer is not nil, the first maxKept bytes are appended to *keep.
 func readPOP3Body(r *bufio.Reader, keep *[]byte) (size int64, err error) {
 	start := true
 	for size <= maxBodyBytes {
@@ -143,8 +143,8 @@ func (ir *imapReader) next() error {
 	}
 }
 
-// line appends one line to text, without the line ending. If a literal follows, line returns its
-// length and true.
+// line appends the next input line to ir.text, without the line ending. If a literal follows, it
+// returns the literal's length and true.
 func (ir *imapReader) line() (n int64, more bool, err error) {
 	from := len(ir.text)
 	for {

@@ -30,7 +30,7 @@ type Result struct {
 	MiBRate  float64        `json:"mib_per_second"`           // message data per second
 	Latency  Latency        `json:"latency_ms"`
 	Accept   Latency        `json:"accept_latency_ms,omitzero"`  // SMTP and LMTP: time from the end of DATA to the reply
-	Refused  Latency        `json:"refused_latency_ms,omitzero"` // time until a negative reply
+	Refused  Latency        `json:"refused_latency_ms,omitzero"` // time until the reply, for operations that the server rejected or deferred
 
 	Began    time.Time `json:"began"`
 	Gap      Gap       `json:"gap"`              // longest interval without a successful operation
@@ -39,13 +39,13 @@ type Result struct {
 	Cut      bool      `json:"timeline_cut,omitempty"` // the timeline was truncated
 
 	Server    *ServerUse `json:"server,omitempty"`
-	Generator float64    `json:"generator_cpu_share,omitzero"` // fraction of the CPU time that GOMAXPROCS allows; 0 if unknown
+	Generator float64    `json:"generator_cpu_share,omitzero"` // fraction of its available CPU time (see GOMAXPROCS) that the load generator used; 0 if unknown
 	Ceiling   float64    `json:"ceiling,omitzero"`             // the generator's maximum rate against a sink, in operations per second
 	Limited   string     `json:"limited,omitempty"`            // why the generator was the bottleneck, if it was
 	Verify    *Verified  `json:"verify,omitempty"`
 }
 
-// FailureClass counts failures of one kind.
+// FailureClass counts failures of one kind, which the What field describes.
 type FailureClass struct {
 	What  string  `json:"what"`
 	Count int64   `json:"count"`
@@ -92,7 +92,7 @@ func (r *Result) Err() error {
 	return errors.Join(errs...)
 }
 
-// A trial is one measured load on one server.
+// A trial is one measured run, against either the server under test or a sink.
 type trial struct {
 	cfg   Config
 	phase string

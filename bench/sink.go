@@ -199,7 +199,7 @@ func (s *sink) buildReplies() {
 	}
 }
 
-// count returns the number of messages in the mailbox, which is as many as a session reads.
+// count returns the size of the sink's mailbox, which is the number of messages a session needs.
 func (s *sink) count() string {
 	return strconv.Itoa(max(s.cfg.Envelopes, max(s.cfg.Retrieve, 0)+s.cfg.Discard))
 }
@@ -296,6 +296,6 @@ func measureCeiling(ctx context.Context, cfg Config) (float64, error) {
 	return res.Rate, nil
 }
 
-// ceilingConns is enough connections to saturate any machine. An open loop is configured with more
-// connections only to keep operations from queuing.
+// ceilingConns is the connection limit for measureCeiling, enough to saturate any machine. An open
+// loop may be configured with more, but only to keep operations from queuing.
 const ceilingConns = 64

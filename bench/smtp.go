@@ -9,8 +9,8 @@ import (
 
 // A session runs one worker's operations in sequence.
 type session interface {
-	// do runs one operation, connecting first if necessary, and stores the results in op. It fails
-	// within seconds after ctx ends.
+	// do runs one operation, connecting first if necessary, and stores the results in op. If ctx
+	// ends, it returns within a few seconds.
 	do(ctx context.Context, op *operation) error
 	// finish does the work that follows an operation but is excluded from its latency, such as
 	// sending QUIT.
@@ -52,7 +52,7 @@ func (s *smtpSession) do(ctx context.Context, op *operation) error {
 	return err
 }
 
-// open connects, sends EHLO and logs in as user if cfg.Auth is set.
+// open connects, sends EHLO and, if cfg.Auth is set, logs in as the given user.
 func (s *smtpSession) open(ctx context.Context, user int) error {
 	c, err := dial(ctx, &s.cfg, s.to)
 	if err != nil {
@@ -196,7 +196,7 @@ func (s *smtpSession) reset() {
 	}
 }
 
-// quitAfter sends QUIT if err is a negative reply (RFC 5321, section 4.1.1.10), and returns err.
+// quitAfter sends QUIT if err is a negative reply (RFC 5321, section 4.1.1.10). It returns err.
 func (s *smtpSession) quitAfter(err error) error {
 	if err != nil && !connLost(err) {
 		_, _ = s.command("QUIT", "QUIT\r\n")
@@ -211,7 +211,7 @@ func (s *smtpSession) command(step string, parts ...string) (smtpReply, error) {
 	return s.expect(step, 2)
 }
 
-// expect reads a reply and returns a failure unless the first digit of its code is want.
+// expect reads a reply and returns a failure unless its code starts with the given digit.
 func (s *smtpSession) expect(step string, want int) (smtpReply, error) {
 	r, err := readSMTPReply(s.c.r)
 	switch {

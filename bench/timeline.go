@@ -21,8 +21,8 @@ type Moment struct {
 	Max    float64 `json:"max_ms"`
 }
 
-// A Gap is the longest interval without a successful operation, including the intervals before the
-// first and after the last one. Its resolution is limited by the rate of operations.
+// A Gap is the longest interval without a successful operation, including the time before the first
+// success and after the last. Its resolution is limited by the rate of operations.
 type Gap struct {
 	Seconds float64 `json:"seconds"`
 	From    float64 `json:"from"` // seconds since the start of the run
@@ -102,8 +102,8 @@ func (s *series) add(op *operation, err error, keep bool) {
 	}
 }
 
-// extendGap records that no operation succeeded between the last success and at. Operations may be
-// recorded slightly out of order.
+// extendGap records that no operation succeeded between the last success and the given time.
+// Operations may be recorded slightly out of order.
 func (s *series) extendGap(at time.Time) {
 	if gap := at.Sub(s.last); gap > s.gap {
 		s.gap, s.gapFrom = gap, s.last
@@ -113,14 +113,14 @@ func (s *series) extendGap(at time.Time) {
 	}
 }
 
-// advance closes all seconds that ended before now.
+// advance appends the results of every second that has fully elapsed to t.moments.
 func (t *timeline) advance(now time.Time) {
 	for ; t.keep && t.begin.Add(time.Duration(t.second+1)*time.Second).Before(now); t.second++ {
 		t.close()
 	}
 }
 
-// close appends the current second to moments.
+// close appends the results of the current second to t.moments.
 func (t *timeline) close() {
 	for i := range t.series {
 		s := &t.series[i]

@@ -7,8 +7,8 @@ import (
 )
 
 // users maps operations to accounts. Operation n uses user (n*step+first) mod count. Every user is
-// used once before any is reused, so concurrent sessions rarely collide on a POP3 mailbox. It is
-// safe for concurrent use.
+// used once before any is reused, so concurrent sessions rarely collide on a POP3 mailbox. The type
+// is safe for concurrent use.
 type users struct {
 	pattern, password string
 	count             uint64 // number of selected users

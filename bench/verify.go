@@ -11,7 +11,7 @@ import (
 	"github.com/covey-mail/covey/internal/ctxtime"
 )
 
-// Verified compares the messages sent with those found in the mailboxes.
+// Verified is the result of comparing the messages sent with those found in the mailboxes.
 type Verified struct {
 	Acknowledged int64  `json:"acknowledged"`        // accepted by the server
 	Found        int64  `json:"found"`               // messages from this run found in the right mailbox
@@ -58,7 +58,7 @@ func parseVerifyURL(url string) (source, error) {
 
 // A reader finds the messages of a run in one user's mailbox.
 type reader interface {
-	// search calls found with the number of each message from the run.
+	// search calls the found callback with the number of each message that has the run ID.
 	search(ctx context.Context, user int, run string, found func(n int64)) error
 	close()
 }
@@ -83,7 +83,7 @@ func verify(ctx context.Context, cfg Config, run string, sent *ledger) *Verified
 	}
 }
 
-// count reads the mailboxes once.
+// count reads the mailboxes once and compares them with the messages sent.
 func count(ctx context.Context, cfg Config, run string, sent *ledger) *Verified {
 	list := sent.recipients()
 	next := make(chan int)
@@ -110,7 +110,7 @@ func count(ctx context.Context, cfg Config, run string, sent *ledger) *Verified 
 	return v
 }
 
-// A verifyPass holds the state shared by the workers of one call to count.
+// A verifyPass holds the state that the workers share during one pass over the mailboxes.
 type verifyPass struct {
 	mu      sync.Mutex // guards the following fields; the ledger itself is read-only
 	sent    *ledger
@@ -211,7 +211,6 @@ type ledger struct {
 
 func newLedger(users int) *ledger { return &ledger{users: users} }
 
-// mark records the outcome of op.
 func (l *ledger) mark(op *operation) {
 	if grow := int(op.n) + 1 - len(l.outcomes); grow > 0 {
 		l.outcomes = append(l.outcomes, make([]outcome, grow)...)

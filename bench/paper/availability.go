@@ -25,14 +25,14 @@ const (
 
 var faults = []string{unplugged, stopped, killed}
 
-// Timing of a load with a fault.
+// Timing of a fault test.
 const (
 	faultAfter     = 10 * time.Second
 	attemptTimeout = 10 * time.Second // an attempt that takes longer counts as hanging
 )
 
-// A Moment is one second of a load with a fault. Each attempt started in that second is counted as
-// accepted, refused or hanging.
+// A Moment is one second of a fault test. Each delivery attempt that started in that second is
+// counted as accepted, refused (it failed) or hanging (it timed out).
 type Moment struct {
 	Accepted  int `json:"accepted"`
 	Refused   int `json:"refused"`
@@ -40,8 +40,8 @@ type Moment struct {
 	Delivered int `json:"delivered"` // messages that reached their mailbox in this second, whenever they were sent
 }
 
-// availability makes one attempt to send each message, and injects a fault into the last node
-// partway through.
+// availability runs a fault test: it sends messages at a constant rate, without retries, and
+// injects a fault into the last node partway through.
 func (l *lab) availability(ctx context.Context, c *cluster, run *Run) error {
 	owners, err := c.owners(ctx)
 	if err != nil {
@@ -104,8 +104,8 @@ func (l *lab) availability(ctx context.Context, c *cluster, run *Run) error {
 	return <-faultErr
 }
 
-// A meter counts deliveries during a load with a fault. It counts mail for users of the failing
-// node separately. In a replicated system that mail is still delivered, and it could hide a drop in
+// A meter counts deliveries during a fault test. It counts mail for users of the failing node
+// separately. In a replicated system that mail is still delivered, and it could hide a drop in
 // deliveries to users of the other nodes.
 type meter struct {
 	failing int      // index of the failing node
@@ -134,9 +134,9 @@ func (m *meter) endSecond(i, queued int) int {
 	return all
 }
 
-// spread fills the slice to with random recipients, giving every node the same number of messages.
-// The expected delivery rate on the surviving nodes is then known. owners maps each user to the
-// node that holds the mailbox.
+// spread fills its first argument with random recipients, giving every node the same number of
+// messages, so that the expected delivery rate on the surviving nodes is known. owners[user] is the
+// node that holds the user's mailbox.
 func spread(to, owners []int, nodes int) error {
 	users := make([][]int, nodes)
 	for user, node := range owners {
@@ -157,9 +157,9 @@ func spread(to, owners []int, nodes int) error {
 	return nil
 }
 
-// recovered returns how many seconds after the fault delivery returned to normal, or -1 if it never
-// did. Delivery is normal once it averages at least 95% of rate for the rest of the load, with no
-// three-second window much below that.
+// recovered returns how many seconds after the fault it took for delivery to return to normal, or
+// -1 if it never did. Delivery is normal once it averages at least 95% of the expected rate for the
+// rest of the test, with no three-second window much below that.
 func recovered(moments []Moment, rate float64) int {
 	from := int(faultAfter / time.Second)
 	window := min(3, len(moments)-from) // the outage may be shorter
@@ -189,7 +189,7 @@ func (h *host) fail(fault string) error {
 	case unplugged:
 		return ip("link set " + h.veth + " down")
 	case killed:
-		var err error // an open file keeps the network namespace alive; see namespaces(7)
+		var err error // holding this file open keeps the network namespace alive; see namespaces(7)
 		if h.network, err = os.Open(fmt.Sprintf("/proc/%d/ns/net", h.cmd.Process.Pid)); err != nil {
 			return err
 		}

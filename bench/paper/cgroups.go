@@ -24,7 +24,7 @@ const groupPeriod = 20_000
 type cgroups struct {
 	root string
 	name string // prefix of all group names
-	v2   bool   // cgroup v2
+	v2   bool   // the machine uses cgroup v2, not v1
 }
 
 // findGroups detects the cgroup version and checks that groups can be created.

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// A cluster is the lab's handle for a running system.
+// A cluster is a running instance of a mail system, as seen by the coordinating process (the lab).
 type cluster struct {
 	lab      *lab
 	system   *system
@@ -29,7 +29,7 @@ type host struct {
 	ip      string
 	dir     string // data directory; the path is the same inside the node
 	group   string
-	veth    string // the lab's end of the veth pair
+	veth    string // name of the bridge end of the node's veth pair
 	cmd     *exec.Cmd
 	in      io.Closer // the node's stdin; unused after startup
 	network *os.File  // if not nil, keeps the network namespace of a killed node alive
@@ -42,8 +42,8 @@ const startTimeout = time.Minute
 // Until then it must not start children, which would escape the CPU limit and accounting.
 const startSignal = "\n"
 
-// startHost starts a node and waits until its servers are listening. It may return a host along
-// with an error, and the caller must then kill it.
+// startHost starts a node and waits until its servers are listening. It may return both a host and
+// an error, in which case the caller must kill the host.
 func (c *cluster) startHost(ctx context.Context, i, nodes int) (*host, error) {
 	h := &host{ip: nodeIP(i), dir: filepath.Join(c.dir, nodeName(i)), group: fmt.Sprintf("%d-%s", c.lab.count, nodeName(i)), veth: fmt.Sprint("c", c.lab.count, "n", i)}
 	if err := os.Mkdir(h.dir, 0o755); err != nil {
@@ -184,8 +184,8 @@ func (c *cluster) deferReason() string {
 	return ""
 }
 
-// queued adds the IDs of the messages in a live queue directory to ids. Postfix has one file per
-// message. Sendmail has several, which differ in their first two letters (qf…, df…).
+// queued adds the IDs of the messages in a queue directory to ids, while the MTA is running.
+// Postfix has one file per message. Sendmail has several, with different prefixes (qf…, df…).
 func queued(dir string, ids map[string]bool) error {
 	return filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -236,7 +236,7 @@ func (c *cluster) read(ctx context.Context, t *tally) error {
 	return c.limit(c.lab.CPUs)
 }
 
-// The subnet exists only inside the lab. Nodes have the addresses .1, .2 and so on.
+// The subnet exists only in the lab's network namespace. Nodes are .1, .2 and so on.
 const (
 	subnet   = "10.77.0."
 	labHost  = subnet + "254"
@@ -262,8 +262,8 @@ func createBridge() error {
 	return ip("link set lo up", "link add br0 type bridge", "addr add "+labHost+"/24 dev br0", "link set br0 up")
 }
 
-// createVeth connects node i, whose first process is pid, to the bridge. The MAC address is tied to
-// the IP address, so ARP entries from an earlier cluster remain valid.
+// createVeth connects node i to the bridge; pid is the node's first process. Each IP address always
+// has the same MAC address, so ARP entries from an earlier cluster remain valid.
 func createVeth(name string, i, pid int) error {
 	return ip(fmt.Sprintf("link add %s type veth peer name eth0 address 02:00:00:00:00:%02x netns %d", name, i+1, pid), "link set "+name+" master br0 up")
 }

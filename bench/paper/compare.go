@@ -48,8 +48,8 @@ func Compare(ctx context.Context, cfg Config) (*Result, error) {
 	return res, cfg.runInLab(ctx, res)
 }
 
-// runInLab runs the remaining loads in a lab with a temporary directory, and then removes the
-// directory and the control groups.
+// runInLab starts the coordinating process (the lab) with a temporary directory, runs the remaining
+// loads in it, and then removes the directory and the control groups.
 func (c *Config) runInLab(ctx context.Context, res *Result) (err error) {
 	dir, err := os.MkdirTemp(c.Dir, fmt.Sprintf("covey-paper-%d-", os.Getpid()))
 	if err != nil {

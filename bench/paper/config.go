@@ -13,7 +13,7 @@ import (
 
 // Config describes a comparison. Binary and Cache are required.
 type Config struct {
-	Systems []string      // names from Systems; default is all that can run on the largest cluster size
+	Systems []string      // names from the Systems function; default is all that can run on the largest cluster size
 	Nodes   []int         // cluster sizes to test; default 1, 2, 4
 	Rate    float64       // messages per second; 0 searches for the peak rate
 	Time    time.Duration // duration of a load; default 10s
@@ -25,8 +25,8 @@ type Config struct {
 	Size    int           // message size in bytes; default 8 KiB
 	CPUs    float64       // CPU limit per node; default is the largest that leaves half a core of this machine free
 
-	Binary  string // path of the covey binary, whose hidden command calls Part
-	Agent   string // path of covey-paper-agent; if empty, Binary is used, at a higher cost per message
+	Binary  string // path of the covey binary, which must implement PartCommand
+	Agent   string // path of covey-paper-agent, the local delivery agent; if empty, Binary is used, at a higher cost per message
 	Cache   string // directory in which Debian packages are unpacked
 	Dir     string // directory for node data, on a real disk; default is the temporary directory
 	Version string // version of the calling program
@@ -100,7 +100,7 @@ func (c *Config) validate() error {
 		{!(c.Rate >= 0 && c.Rate <= maxRate), "rate must be between 0 and 100,000 messages per second"},
 		{c.Time < time.Second || c.Confirm < time.Second, "a load must last at least one second"},
 		{c.Outage < time.Second || c.Outage > maxOutage, "an outage must last between one second and one hour"},
-		// Confirmation loads are identified by their duration.
+		// The peak search tells confirmation loads apart from the others by their duration.
 		{c.Rate == 0 && c.Confirm <= c.Time, fmt.Sprintf("the loads that confirm a peak (%v) must last longer than those that search for it (%v)", c.Confirm, c.Time)},
 		{c.Size < minSize || c.Size > 16<<20, "size must be between 512 bytes and 16 MiB"},
 		{!(c.CPUs >= minCPU), fmt.Sprintf("%.3f CPUs per node is below %g, the lowest limit that Linux supports", c.CPUs, minCPU)},
@@ -116,8 +116,8 @@ func (c *Config) validate() error {
 }
 
 // idle returns how long to measure idle CPU usage before a load, as a fraction of the load's
-// duration. A peak search has many loads, so it takes short samples and uses the lowest. A single
-// load needs a longer sample: on a large cluster, idle usage can exceed the cost of the messages.
+// duration. A peak search has many loads, so it takes short samples and uses the lowest. A run with
+// one load needs a longer sample: a large cluster can use more CPU on idling than on mail.
 func (c *Config) idle() float64 {
 	if c.Rate > 0 && c.isLongEnough() {
 		return 0.5

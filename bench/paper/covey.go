@@ -127,7 +127,7 @@ func unsettled(status []byte, nodes int) (string, error) {
 	}
 	leads := make(map[string]int)
 	for _, shard := range s.Shards {
-		// The directory (shard 0) also has learners.
+		// Skip the replica count for the directory (shard 0), which also has non-voting replicas.
 		if shard.Leader == "" || shard.ID > 0 && len(shard.Replicas) != len(shard.Wanted) {
 			return fmt.Sprintf("shard %d has leader %q and %d of %d replicas", shard.ID, shard.Leader, len(shard.Replicas), len(shard.Wanted)), nil
 		}
@@ -181,7 +181,7 @@ func parseOwners(list []byte, users, nodes int) ([]int, error) {
 	return owners, nil
 }
 
-// readers is the number of mailboxes read concurrently.
+// readers is the number of mailboxes that are read concurrently.
 const readers = 16
 
 // readCovey counts and deletes the messages in the mailboxes via POP3.

@@ -66,7 +66,7 @@ func (d *database) fill(ctx context.Context, users, nodes int) error {
 // schema creates the accounts table.
 const schema = `CREATE TABLE accounts (name VARCHAR(64) PRIMARY KEY, serial INT NOT NULL, node INT NOT NULL)`
 
-// loadAccounts reads the whole table, which the interface modules keep in memory.
+// loadAccounts reads the whole accounts table, which each node keeps in memory.
 func loadAccounts(ctx context.Context) (module.Accounts, error) {
 	db, err := sql.Open("mysql", agent.Source(databaseAddr))
 	if err != nil {

@@ -73,8 +73,8 @@ func (n *dnsServer) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	_ = w.WriteMsg(a) // the client retries
 }
 
-// A resolver looks up mailHost. It reuses connections, because opening one costs about a tenth as
-// much as sending a message. It is safe for concurrent use.
+// A resolver looks up mailHost. It reuses sockets, because opening one costs about a tenth as much
+// as sending a mail message. It is safe for concurrent use.
 type resolver struct {
 	server string
 	idle   chan *dns.Conn
@@ -82,7 +82,6 @@ type resolver struct {
 
 func newResolver(server string) *resolver { return &resolver{server, make(chan *dns.Conn, 16)} }
 
-// close closes the idle connections.
 func (r *resolver) close() {
 	for {
 		select {

@@ -24,7 +24,7 @@ const (
 	agentPath    = runDir + "/agent"
 )
 
-// A labSetup is the first message sent to the lab. Each later message is a Step.
+// A labSetup is the first JSON value sent to the lab process. Each later value is a Step.
 type labSetup struct {
 	Data   string        `json:"data"`
 	Binary string        `json:"binary"`
@@ -46,19 +46,19 @@ type labReply struct {
 	Run      *Run   `json:"run,omitempty"`
 }
 
-// A lab starts systems and runs loads against them.
+// A lab is the coordinating process, which starts mail systems and runs loads against them.
 type lab struct {
 	labSetup
 	out      *json.Encoder
 	groups   *cgroups
 	dns      *dnsServer
-	resolver *resolver // queries dns
+	resolver *resolver // client of the lab's DNS server
 	db       *database // nil until a system needs it
 	cluster  *cluster  // the running cluster, or nil
 	count    int       // number of clusters started
 }
 
-// runLab runs the loads that it reads from p.In until EOF.
+// runLab is the main function of the lab process. It runs each Step from p.In until EOF.
 func runLab(ctx context.Context, p Process) (err error) {
 	in := json.NewDecoder(p.In)
 	l := &lab{out: json.NewEncoder(p.Out)}
@@ -253,8 +253,8 @@ func (l *lab) start(ctx context.Context, s *system, nodes int) (_ *cluster, err 
 }
 
 // warm sends some unmeasured messages to every node. It runs before the CPU limits are set, because
-// it would take minutes with a small limit. It times out if the system accepts no mail, as happens
-// when the disk is full.
+// the warm-up would take minutes under a low limit. It times out if the system accepts no mail, as
+// happens when the disk is full.
 func (l *lab) warm(ctx context.Context, c *cluster) error {
 	const each = 10
 	rate := min(10, 20*l.CPUs) // any faster, and sendmail defers mail until its next queue run

@@ -24,9 +24,9 @@ const (
 // latencySamples is the number of messages in a latency test.
 const latencySamples = 100
 
-// Sections are the mean durations of the phases of a delivery, in milliseconds, starting when the
-// sender connects. The slowest and fastest 10% of deliveries are excluded. For systems without a
-// local delivery agent, only Whole (the total) is set.
+// Sections holds the mean durations of the consecutive phases of a delivery, in milliseconds. The
+// first starts when the sender connects. The slowest and fastest 10% of deliveries are excluded.
+// For systems without a local delivery agent, only Whole (the total) is set.
 type Sections struct {
 	MTA      float64 `json:"mta_ms"`      // until the agent starts
 	Setup    float64 `json:"setup_ms"`    // until the agent has located the mailbox
@@ -86,7 +86,7 @@ func (l *lab) latency(ctx context.Context, c *cluster, run *Run) error {
 	return countMail(ctx, c, t, run)
 }
 
-// waitDelivered waits until all MTA queues are empty and returns the time at which they were.
+// waitDelivered waits until all MTA queues are empty and returns the time when that happened.
 func (c *cluster) waitDelivered(ctx context.Context) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()

@@ -40,8 +40,8 @@ type sender struct {
 	accepted atomic.Int64
 }
 
-// newSender returns a sender with pseudo-random recipients. The same count and users always give
-// the same recipients.
+// newSender returns a sender with pseudo-random recipients, which depend only on the number of
+// messages and the number of users.
 func newSender(res *resolver, count, users, size int) *sender {
 	r := rand.New(rand.NewPCG(1, uint64(count)))
 	s := &sender{resolver: res, port: "25", token: newToken(), to: make([]int, count)}
@@ -60,7 +60,7 @@ func newSender(res *resolver, count, users, size int) *sender {
 	return s
 }
 
-// message returns the text of message n. size must be the size that was passed to newSender.
+// message returns the text of message n. The size must match the one passed to newSender.
 func (s *sender) message(n, size int) []byte {
 	b := make([]byte, 0, size+128)
 	b = fmt.Appendf(b, "From: Load <load@example.net>\r\nTo: <%s>\r\nDate: %s\r\nSubject: %s%d.\r\n\r\n",
@@ -137,7 +137,7 @@ func (s *sender) connect(ctx context.Context) (c net.Conn, err error) {
 	return nil, err
 }
 
-// attempt makes one delivery attempt and returns the time at which the message was accepted.
+// attempt tries once to send message n, and returns the time at which it was accepted.
 func (s *sender) attempt(ctx context.Context, n, size int) (accepted time.Time, err error) {
 	raw, err := s.connect(ctx)
 	if err != nil {
@@ -215,7 +215,7 @@ const loadInterval = 2 * time.Second
 // A loadAverage holds the 1, 5 and 15 minute averages.
 type loadAverage [3]float64
 
-// add adds a sample of n busy processes. since is the time since the previous sample.
+// add updates the averages with a sample of n busy processes, given the time since the last sample.
 func (l *loadAverage) add(n int, since time.Duration) {
 	for i, minutes := range []float64{1, 5, 15} {
 		keep := math.Exp(-since.Minutes() / minutes)
@@ -227,7 +227,7 @@ func (l loadAverage) text(busy, all int) string {
 	return fmt.Sprintf("%.2f %.2f %.2f %d/%d 1\n", l[0], l[1], l[2], busy, all)
 }
 
-// busy returns the number of processes in proc that are runnable or in disk wait, and the total.
+// busy returns the number of processes that are runnable or in disk wait, and the total number.
 func busy(proc fs.FS) (busy, all int) {
 	names, _ := fs.Glob(proc, "[0-9]*/stat") // the pattern is valid
 	for _, name := range names {

@@ -35,7 +35,7 @@ func privateMounts() error {
 }
 
 // mountPaths bind-mounts the data, programs and packages at short paths that every user can access.
-// It hides the host's /run.
+// The new mounts hide the host's /run.
 func mountPaths(l labSetup) error {
 	unix.Umask(0o022) // the servers run as other users
 	run := filepath.Join(l.Data, "run")
@@ -102,9 +102,9 @@ func overrideFile(name, text, dir string) error {
 
 func setHostname(name string) error { return unix.Sethostname([]byte(name)) }
 
-// runInit is PID 1 of a node. It starts the node process, which does all the work, and reaps
-// orphans (sendmail leaves one per message). It is a separate process so that reaping cannot
-// consume the exit status of the node's own children. The node reads the input after startSignal.
+// runInit is PID 1 of a node. It waits for startSignal and starts the node process, which reads the
+// rest of the input and does all the work. It then reaps orphans (sendmail leaves one per message).
+// Reaping in the node process would consume the exit status of that process's children.
 func runInit(in io.Reader) error {
 	if _, err := io.ReadFull(in, make([]byte, len(startSignal))); err != nil {
 		return fmt.Errorf("wait for the control group: %w", err)

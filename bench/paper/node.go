@@ -81,10 +81,10 @@ func unixAccounts(users int) (text []byte) {
 	return text
 }
 
-// PartCommand is the hidden subcommand of covey bench that must call Part with its arguments.
+// PartCommand is the name of a hidden subcommand of covey bench, which must call [Part].
 const PartCommand = "paper-part"
 
-// A Process holds the arguments, environment and standard streams for Part.
+// A Process holds the arguments, environment and standard streams for [Part].
 type Process struct {
 	Args   []string // the arguments after PartCommand
 	Getenv func(string) string

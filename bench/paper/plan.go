@@ -33,12 +33,12 @@ const (
 	firstRate       = 16
 	minRate         = 0.5
 	keepUpRatio     = 0.9  // a system keeps up if its throughput is at least this fraction of the rate
-	searchPrecision = 1.15 // final ratio between the failing and the sustained rate
+	searchPrecision = 1.15 // the search ends when the lowest failing rate is at most this multiple of the highest sustained one
 	stepDown        = 1.1  // divisor applied to a rate that failed confirmation
 	confirmations   = 3
 )
 
-// next returns the load that follows the completed ones, or false if there is none.
+// next returns the load that follows the completed ones, or false if the comparison is finished.
 func (c *Config) next(done []Run) (Step, bool) {
 	for _, system := range c.Systems {
 		for _, nodes := range c.Nodes {
@@ -54,7 +54,7 @@ func (c *Config) next(done []Run) (Step, bool) {
 	return Step{}, false
 }
 
-// runsOf returns the runs of one system at one cluster size.
+// runsOf returns the load results for one system at one cluster size.
 func runsOf(done []Run, system string, nodes int) (list []Run) {
 	for _, r := range done {
 		if r.System == system && r.Nodes == nodes {
@@ -118,8 +118,8 @@ func (c *Config) nextLoad(done []Run) (Step, bool) {
 func keptUp(r Run) bool { return r.PerSecond >= keepUpRatio*r.Rate }
 
 // confirm returns the rate for the next confirmation load (a longer load that verifies a peak), or
-// 0 if no more are needed. Under overload, queues grow and some systems get steadily slower, so the
-// rate is lowered unless the system keeps up with every confirmation load.
+// 0 if no more are needed. It lowers the rate whenever the system fails to keep up with one,
+// because under overload, queues grow and some systems get steadily slower.
 func confirm(done []Run, rate, seconds float64) float64 {
 	for ; rate >= minRate; rate /= stepDown {
 		attempts := slices.DeleteFunc(slices.Clone(done), func(r Run) bool { return r.Seconds != seconds || r.Rate != rate })

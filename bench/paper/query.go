@@ -16,15 +16,15 @@ import (
 	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
-// Ports on which a version 2 module serves Postfix without an agent: it answers location queries
-// and accepts mail via LMTP.
+// Ports on which version 2 of the paper's interface module (see package module) answers Postfix's
+// mailbox location queries and accepts mail via LMTP. This setup needs no local delivery agent.
 const (
 	queryPort = "2479"
 	lmtpPort  = "24"
 )
 
-// startPostfixQuery starts version 2 of the module behind Postfix. Postfix queries the mailbox
-// location itself and delivers directly to the module on that node.
+// startPostfixQuery starts version 2 of the interface module behind Postfix. Postfix looks up which
+// node holds the mailbox, and delivers directly to the module on that node.
 func startPostfixQuery(ctx context.Context, n *nodeSpec) (string, error) {
 	m, accounts, err := startModule(ctx, n, 2)
 	if err != nil {
@@ -127,7 +127,7 @@ func (s *lmtpSession) LMTPData(r io.Reader, status smtp.StatusCollector) error {
 	return nil
 }
 
-// lmtpReply converts an exit code to an LMTP reply. nil means 250.
+// lmtpReply converts a sysexits.h code to an LMTP error reply, or to nil for a 250 reply.
 func lmtpReply(code int) error {
 	switch code {
 	case module.Delivered:

@@ -58,7 +58,7 @@ func charts(rows []row, sizes []int) (list []chart) {
 	return list
 }
 
-// A timeline is the chart of a load with a fault.
+// A timeline is the chart of a fault test.
 type timeline struct {
 	Run
 	After  string
@@ -66,7 +66,7 @@ type timeline struct {
 	Bars   []block
 }
 
-// A block is one segment of the stacked bar for a second.
+// A block is one segment of a stacked bar. Each second of a timeline has its own bars.
 type block struct {
 	Kind                string
 	X, Width, Y, Height float64

@@ -18,12 +18,12 @@ type Result struct {
 	Settings   string            `json:"settings"`
 	Programs   map[string]string `json:"programs"` // program versions by system
 	Runs       []Run             `json:"runs"`
-	Peaks      []Figure          `json:"figures,omitempty"`    // the value of Figures, for JSON consumers
+	Peaks      []Figure          `json:"figures,omitempty"`    // the result of the Figures method, for JSON consumers
 	Unfinished bool              `json:"unfinished,omitempty"` // the comparison was interrupted and some loads are missing
-	Measures   bool              `json:"measures"`             // false for a smoke test, whose figures are not meaningful
+	Measures   bool              `json:"measures"`             // the loads were long enough for meaningful figures; false for a smoke test
 }
 
-// A Run is the result of one load.
+// A Run is the result of one load. If the load failed, the Wrong field holds the error.
 type Run struct {
 	Step
 	Sent      int     `json:"sent"`         // messages accepted by an MTA
@@ -34,13 +34,13 @@ type Run struct {
 	Idle      float64 `json:"idle_cpu"`     // CPUs used by the idle nodes just before the load
 	Wrong     string  `json:"wrong,omitempty"`
 
-	Miscounted bool `json:"miscounted,omitempty"` // the error in Wrong is about lost, duplicated or misplaced mail
+	Miscounted bool `json:"miscounted,omitempty"` // the load failed because mail was lost, duplicated or misplaced
 
 	Generator float64 `json:"generator_cpu,omitempty"` // CPUs used by the generator
 	Spare     float64 `json:"spare_cpu,omitempty"`     // CPUs left for the generator by the node limits
 
 	Sections *Sections `json:"sections,omitempty"` // set for a latency test, which has no rate
-	Timeline []Moment  `json:"timeline,omitempty"` // set for a load with a fault; one entry per second
+	Timeline []Moment  `json:"timeline,omitempty"` // set for a fault test; one entry per second
 
 	// Recovered is the number of seconds after the fault until delivery to the users of the other
 	// nodes returned to normal, or -1 if it never did.
@@ -71,9 +71,9 @@ func (r *Run) recovery() string {
 	return fmt.Sprintf("recovered after %d s", r.Recovered)
 }
 
-// resume copies the completed loads of an earlier run. Failed loads are dropped so that they are
-// repeated, because the disk may have been full or the machine busy. Loads that lost, duplicated or
-// misplaced mail are kept, because such a failure is the fault of the system under test.
+// resume copies the completed loads of an earlier run. Most failed loads are dropped so that they
+// are repeated, because the disk may have been full or the machine busy. The exception is a load
+// that lost, duplicated or misplaced mail, because the system under test is to blame for that.
 func (r *Result) resume(earlier *Result) error {
 	if earlier == nil {
 		return nil
@@ -119,11 +119,11 @@ func (r *Result) Err() error {
 	return nil
 }
 
-// noPeak is the reason given when a peak search ends without a result, but also without an error.
+// noPeak is the reason given when a peak search finds no result even though no load failed.
 const noPeak = "the search ended with a load that the system did not keep up with"
 
 // A Figure is the throughput of one system at one cluster size: the mean of the loads that confirm
-// its peak, or the result of the only load.
+// its peak, or the result of the only load. If there is no result, the Wrong field may say why.
 type Figure struct {
 	System    string  `json:"system"`
 	Nodes     int     `json:"nodes"`
@@ -147,7 +147,7 @@ func (r *Result) Figures() (list []Figure) {
 func figure(runs []Run) Figure {
 	f := Figure{System: runs[0].System, Nodes: runs[0].Nodes}
 	f.Spare = runs[0].Spare
-	var last Run // the last of the longest loads, which confirm the peak
+	var last Run // the last of the longest loads; in a peak search, that is a confirmation load
 	loads, n, idle := 0, 0.0, math.Inf(1)
 	for _, r := range runs {
 		if r.Seconds >= last.Seconds && r.Seconds > 0 {

@@ -20,12 +20,12 @@ type system struct {
 	name     string // used on the command line and in results
 	title    string // display name
 	minNodes int    // smallest meaningful cluster size
-	database bool   // accounts are stored in SQL
-	accounts bool   // the MTA requires system accounts
+	database bool   // mail accounts are stored in an SQL database
+	accounts bool   // the MTA requires a Unix account for each mail user
 
 	fetch  func(ctx context.Context, cache string) error          // downloads prerequisites or explains how to get them; runs first, on the host's network
 	start  func(ctx context.Context, n *nodeSpec) (string, error) // runs inside a node; starts its servers and returns their versions
-	settle func(ctx context.Context, c *cluster) error            // optional; runs in the lab after all nodes have started
+	settle func(ctx context.Context, c *cluster) error            // optional; waits until the system is ready; runs in the coordinating process after all nodes have started
 	queues []string                                               // the MTA's queue directories, relative to the node's directory
 	owners func(ctx context.Context, c *cluster) ([]int, error)   // returns the node that holds each user's mailbox; if nil, nodeOf is used
 	read   func(ctx context.Context, c *cluster, t *tally) error  // counts the messages in the mailboxes and deletes them
@@ -126,10 +126,10 @@ func startEarthLink(ctx context.Context, n *nodeSpec) (string, error) {
 	return startSendmail(ctx, n, fmt.Sprintf("earthlink %s %s %d %s", databaseAddr, n.Dir, n.Index, strings.Join(servers, "/")))
 }
 
-// sendmailQueues lists sendmail's queue directories.
 var sendmailQueues = []string{"sendmail/queue"}
 
-// startSendmail starts sendmail on a node. The envelope is appended to args for the local agent.
+// startSendmail starts sendmail with args, the sender ($g) and the recipient ($u) as the arguments
+// of its local delivery agent.
 func startSendmail(ctx context.Context, n *nodeSpec, args string) (string, error) {
 	prefix, err := thirdparty.FetchSendmail(ctx, packagesPath)
 	if err != nil {
@@ -145,7 +145,7 @@ func startSendmail(ctx context.Context, n *nodeSpec, args string) (string, error
 	return "sendmail " + s.Version, nil
 }
 
-// modulePort is the port on which the paper's interface modules talk to each other.
+// modulePort is the port on which the interface modules (see package module) talk to each other.
 const modulePort = "1999"
 
 // startModule runs the paper's interface module inside the node's process.
@@ -169,11 +169,11 @@ func startModule(ctx context.Context, n *nodeSpec, version int) (*module.Module,
 	return m, accounts, nil
 }
 
-// agentArgs returns the arguments for the local agent, without the envelope.
+// agentArgs returns the local delivery agent's arguments, without the sender and recipient.
 func agentArgs(n *nodeSpec, version int) string { return fmt.Sprintf("module %d %s", version, n.Dir) }
 
-// startPostfixModule starts version 2 of the module behind Postfix, with the agent as
-// mailbox_command.
+// startPostfixModule starts version 2 of the interface module behind Postfix, with the local
+// delivery agent as mailbox_command.
 func startPostfixModule(ctx context.Context, n *nodeSpec) (string, error) {
 	if _, _, err := startModule(ctx, n, 2); err != nil {
 		return "", err
@@ -188,8 +188,8 @@ func startPostfixModule(ctx context.Context, n *nodeSpec) (string, error) {
 	return "Postfix " + postfix.Version, nil
 }
 
-// startSendmailModule returns a function that starts the module behind sendmail, with the agent as
-// local mailer.
+// startSendmailModule returns a function that starts the interface module behind sendmail, with the
+// local delivery agent as sendmail's local mailer.
 func startSendmailModule(version int) func(context.Context, *nodeSpec) (string, error) {
 	return func(ctx context.Context, n *nodeSpec) (string, error) {
 		if _, _, err := startModule(ctx, n, version); err != nil {

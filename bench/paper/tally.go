@@ -53,8 +53,8 @@ func newTally(token string, to []int) *tally {
 	return &tally{token: token, to: to, seen: make([]int, len(to))}
 }
 
-// scan counts the tokens in text from a user's mailbox. text must contain each message's subject
-// only once.
+// scan counts the messages in text, which comes from the user's mailbox, by finding their subject
+// tokens. Each subject must appear only once per copy of the message.
 func (t *tally) scan(user int, text []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

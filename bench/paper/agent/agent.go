@@ -29,15 +29,15 @@ type Call struct {
 	Err    io.Writer
 }
 
-// Subdirectories of a node's directory. Waiting has one file for each agent that is blocked on NFS.
-// Home holds the mailboxes.
+// Names of subdirectories in a node's directory. The Waiting directory has one file for each agent
+// that is blocked on NFS, and the Home directory holds the mailboxes.
 const (
 	Waiting = "waiting"
 	Home    = "home"
 )
 
-// Source returns the data source name for the account database at addr. Parameters are
-// interpolated, so a query takes one round trip, as in an agent written in C, rather than three.
+// Source returns the data source name for the account database at addr. It enables client-side
+// parameter interpolation, so that a query takes one round trip instead of three, as it would in C.
 func Source(addr string) string { return "root@tcp(" + addr + ")/mail?interpolateParams=true" }
 
 // Knows reports whether name is the name of an agent.

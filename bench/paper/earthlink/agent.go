@@ -45,8 +45,8 @@ type Agent struct {
 func (a Agent) Deliver(ctx context.Context, message io.Reader) (int, error) {
 	times := module.Times{time.Now()}
 	// Use the default timeout of NFS over TCP (nfs(5)). Otherwise the client retransmits after 5 s,
-	// and a busy node can take longer than that. After a retransmission, the client can block on
-	// the first reply and miss all others for minutes.
+	// and a busy node can take longer than that to reply. After a retransmission, the client can
+	// block on the first reply and miss all others for minutes.
 	rpc.DefaultReadTimeout = time.Minute
 	user, _, _ := strings.Cut(a.To, "@")
 	db, err := sql.Open("mysql", a.Source)
@@ -130,7 +130,7 @@ const retryInterval = time.Second
 
 // appendRemote appends text to a mailbox over NFS, retrying until ctx ends.
 func appendRemote(ctx context.Context, server, mbox string, text []byte) error {
-	at := int64(-1) // offset of the text; reusing it makes retries idempotent
+	at := int64(-1) // file offset at which to write; retries reuse it, so they cannot append the text twice
 	for {
 		err := write(server, mbox, text, &at)
 		if err == nil {

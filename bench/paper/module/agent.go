@@ -28,7 +28,7 @@ const TimesFile = "times"
 // the same points.
 type Times [4]time.Time
 
-// Note appends the timestamps to TimesFile in dir.
+// Note appends the timestamps to TimesFile in dir, if that file exists.
 func (at Times) Note(dir string) {
 	f, err := os.OpenFile(filepath.Join(dir, TimesFile), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {

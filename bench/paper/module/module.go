@@ -53,7 +53,7 @@ type Module struct {
 	links []*link
 
 	wg        sync.WaitGroup
-	saveLocks []sync.Mutex // serializes Save for each sending node
+	saveLocks []sync.Mutex // one per sending node; serializes that node's calls to Save
 
 	mu    sync.Mutex // guards conns
 	conns map[net.Conn]bool
@@ -153,7 +153,7 @@ type operation struct {
 	reply func(code int)
 }
 
-// queue queues a connection for its node thread.
+// queue passes a connection to a node thread, or closes it if the thread's backlog is full.
 func queue(c net.Conn, thread chan<- net.Conn) {
 	select {
 	case thread <- c:
@@ -162,8 +162,8 @@ func queue(c net.Conn, thread chan<- net.Conn) {
 	}
 }
 
-// nodeThread receives messages from one node's agents, one at a time. do must send the reply,
-// either immediately or later.
+// nodeThread receives messages from one node's agents, one at a time, and passes each to the
+// callback, which must send the reply immediately or later.
 func (m *Module) nodeThread(ctx context.Context, from <-chan net.Conn, do func(operation)) {
 	for {
 		select {

@@ -86,8 +86,8 @@ func AppendTo(name string, text []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// summarize appends the sender, date and size of a message, which webmail would list. The file is
-// not synced, because it can be rebuilt from the mailbox.
+// summarize appends a message's sender, date and size to a summary file, such as webmail would use
+// for its list. The file is not synced, because it can be rebuilt from the mailbox.
 func summarize(name string, e *Entry, now time.Time) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
@@ -112,5 +112,5 @@ func (a Account) Dir() string {
 	return filepath.Join(fmt.Sprintf("%02d", a.Node), strconv.Itoa(a.Serial%buckets), a.Name)
 }
 
-// Accounts is the authentication subsystem's in-memory user table.
+// Accounts is the in-memory table of accounts, keyed by user name.
 type Accounts map[string]Account

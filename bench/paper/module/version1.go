@@ -66,8 +66,8 @@ func (m *Module) operationThread(ctx context.Context) {
 	}
 }
 
-// A link is the connection to another node's module. Replies are asynchronous, because threads on
-// two nodes that waited for each other would deadlock.
+// A link is the connection to another node's module. Senders do not wait for replies, because
+// threads on two nodes could then wait for each other and deadlock.
 type link struct {
 	module *Module
 	addr   string

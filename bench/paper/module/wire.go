@@ -106,7 +106,7 @@ func readLine(r io.Reader) (string, error) {
 // A location is the network address of the module that holds a mailbox.
 type location struct{ network, addr string }
 
-// parseLocation parses the reply to a location query. known is false if the user does not exist.
+// parseLocation parses the reply to a location query. It returns false if the user does not exist.
 func parseLocation(line string) (p location, known bool, err error) {
 	if line == "" {
 		return location{}, false, nil

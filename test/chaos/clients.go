@@ -49,7 +49,7 @@ type smtpConn struct {
 	host          *host
 	lmtp          bool
 	used          int
-	inTransaction bool // a transaction is in progress
+	inTransaction bool
 }
 
 func smtpOpen(h *host, lmtp bool) (*smtpConn, error) {
@@ -97,8 +97,8 @@ func (c *smtpConn) begin(to []string) (accepted []string, rejected map[string]er
 	return accepted, rejected, err
 }
 
-// finish sends the message and returns the result for each recipient. nil is an acknowledgment. An
-// error without a reply code means that the outcome is unknown.
+// finish sends the message and returns one error per recipient, which is nil if the server accepted
+// the message. An error without a reply code means that the outcome is unknown.
 func (c *smtpConn) finish(text string, accepted []string) []error {
 	c.Reply = dataTimeout
 	defer func() { c.Reply = smtpTimeout }()

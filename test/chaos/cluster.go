@@ -95,7 +95,7 @@ func (c *cluster) newMember(peers []string) (*host, error) {
 	return h, nil
 }
 
-// setJoin configures a host to join peers if it starts with an empty disk.
+// setJoin configures a host to join the given peers whenever it starts with an empty disk.
 func (c *cluster) setJoin(h *host, peers []string) {
 	h.args = []string{"--secret-file", c.secret, "--join", strings.Join(peers, ",")}
 }
@@ -207,7 +207,8 @@ func (c *cluster) createMailboxes(ctx context.Context) error {
 	return err
 }
 
-// await calls try until it succeeds or limit has elapsed. what describes the awaited condition.
+// await calls the check function until it succeeds or the time limit is reached. The string
+// describes the awaited condition, for the error message.
 func (c *cluster) await(ctx context.Context, limit time.Duration, what string, try func() error) error {
 	var err error
 	for end := time.Now().Add(limit); time.Now().Before(end); {
@@ -307,8 +308,8 @@ func (c *cluster) sample(n int) []*host {
 	return hosts[:n]
 }
 
-// noQuorum records that hosts cannot reach a quorum from now until end is called. Call end before
-// restoring the quorum.
+// noQuorum starts a window in which the given hosts cannot reach a quorum. Call the returned
+// function to end the window, before restoring the quorum.
 func (c *cluster) noQuorum(hosts ...*host) (end func()) {
 	from := time.Now()
 	return func() {
@@ -327,7 +328,7 @@ func (c *cluster) takeWindows() []window {
 	return w
 }
 
-// sleep sleeps for n times the -hold duration, give or take 25%.
+// sleep pauses for n times the duration given by the -hold flag, give or take 25%.
 func (c *cluster) sleep(n float64) {
 	<-time.After(time.Duration(n * (0.75 + 0.5*c.r.Float64()) * float64(c.hold)))
 }

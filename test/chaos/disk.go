@@ -75,7 +75,7 @@ func (h *host) thawDisk() error  { return h.ioctl(fsIOCThaw, 0) }
 // filler returns the path of the file that fills the disk. It is next to the data directory.
 func (h *host) filler() string { return filepath.Join(h.mnt, "filler") }
 
-// fill uses up all disk space except for spare bytes.
+// fill uses up the host's disk space, leaving only the given number of bytes free.
 func (h *host) fill(spare int64) error {
 	f, err := os.OpenFile(h.filler(), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -113,7 +113,7 @@ func (h *host) fill(spare int64) error {
 	}
 }
 
-// free releases the space used by fill.
+// free undoes host.fill.
 func (h *host) free() error {
 	if err := os.Remove(h.filler()); !errors.Is(err, os.ErrNotExist) {
 		return err

@@ -11,18 +11,18 @@ import (
 	"github.com/covey-mail/covey/test/process"
 )
 
-// A fault is one way to break a cluster. Its do function injects the fault, waits, and repairs it.
-// An error from do is a failure of the harness and ends the run.
+// A fault is one way to break a cluster. Its function injects the fault, waits, and repairs it. If
+// that function returns an error, the test harness itself has failed and the run ends.
 type fault struct {
-	name string // as used with -only
+	name string // identifier for the -only flag
 	what string
 	do   func(c *cluster) error
 	// unsupported, if set, returns the reason why this machine cannot inject the fault, or "" if it
 	// can.
 	unsupported func() string
-	// endsProcess means that a node is allowed to exit on its own.
+	// endsProcess is true if the fault may cause a node to exit.
 	endsProcess bool
-	// clean means that no transaction may be interrupted.
+	// clean is true if the fault must not interrupt any SMTP or LMTP transaction.
 	clean bool
 }
 
@@ -231,8 +231,8 @@ func failDisk(c *cluster) error {
 	return errors.Join(h.umount(), h.mount(), h.start())
 }
 
-// fillDisks keeps the disks completely full for a while. It also consumes the reserved space that a
-// node frees up so that users can still delete mail.
+// fillDisks keeps the disks completely full for a while. When a node releases its reserved space
+// (so that users can still delete mail), fillDisks consumes that space too.
 func (c *cluster) fillDisks(hosts ...*host) error {
 	for end := time.Now().Add(2 * c.hold); time.Now().Before(end); {
 		for _, h := range hosts {
@@ -386,8 +386,8 @@ func flap(c *cluster) error {
 	return nil
 }
 
-// narrowLink restarts a node that is far behind, and limits its outgoing traffic to 64 kbit/s while
-// it catches up.
+// narrowLink kills a node, lets it fall behind and restarts it. The node's outgoing traffic is
+// limited to 64 kbit/s while it catches up.
 func narrowLink(c *cluster) error {
 	h := c.follower()
 	h.logf("kill, then restart on a slow link")
@@ -496,8 +496,8 @@ func (c *cluster) join() (*host, error) {
 	return h, nil
 }
 
-// failedOver returns an error unless every shard has a leader other than node id, which runs on h.
-// It asks another host for the status.
+// failedOver returns an error unless every shard has a leader other than the node with the given
+// ID. That node runs on h, so the status is requested from another host.
 func (c *cluster) failedOver(id string, h *host) error {
 	s, err := call[admin.Status](c.others(h)[0], admin.NodeStatus, admin.Empty{})
 	if err != nil {
@@ -521,7 +521,7 @@ func (c *cluster) id(h *host) string {
 }
 
 // move repeats a membership change request until the change is complete. It never sends the request
-// to the leaving host.
+// to the host that is leaving.
 func (c *cluster) move(op string, req admin.NodeRequest, leaving *host) error {
 	return c.await(context.Background(), memberTimeout, fmt.Sprintf("%s of %s to finish", op, leaving.name), func() error {
 		h := c.others(leaving)[c.r.IntN(len(c.hosts)-1)]
@@ -558,7 +558,7 @@ func wipeOne(c *cluster) error {
 	if err := h.start(); err != nil {
 		return err
 	}
-	if c.r.IntN(3) == 0 { // as in F-11: during the first start, or while it receives snapshots
+	if c.r.IntN(3) == 0 { // cut the power as in F-11: during the first start, or while the node receives snapshots
 		<-time.After(time.Duration(c.r.IntN(3000)) * time.Millisecond)
 		if err := c.powerCut(h); err != nil {
 			return err

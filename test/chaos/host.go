@@ -153,7 +153,7 @@ func (h *host) wait(p *proc) {
 	}
 }
 
-// kill kills the process. Data that has reached the kernel is kept.
+// kill kills the process. Unlike in a power cut, unsynced writes survive.
 func (h *host) kill() {
 	if p := h.current(); p != nil {
 		p.expected.Store(true)
@@ -293,8 +293,8 @@ func (h *host) confine(controller, file, value string) error {
 	return os.WriteFile(filepath.Join(dir, "cgroup.procs"), []byte(strconv.Itoa(h.pid())), 0)
 }
 
-// removeCgroups removes the groups of this run and of aborted runs. The groups of a concurrent run
-// either contain processes or are recreated when needed.
+// removeCgroups removes the cgroups of this run and of aborted runs. A concurrent run is not
+// affected: cgroups with processes cannot be removed, and empty ones are recreated when needed.
 func removeCgroups(runName string) {
 	for _, c := range []string{"cpu", "blkio"} {
 		dirs, _ := filepath.Glob(filepath.Join(cgroups, c, cgroupPrefix+"*"))

@@ -9,9 +9,9 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// joinBeforeDeathIsNoticed kills or freezes a node and joins a new one before gossip
-// reports the failure. Then the new node is killed too. The nodes that never stopped
-// must keep every shard available, and both dead members must be removable.
+// joinBeforeDeathIsNoticed kills or freezes a node and adds a new one before gossip reports the
+// failure. Then the new node is killed too. The nodes that never stopped must keep every shard
+// available, and it must be possible to remove both dead members.
 func joinBeforeDeathIsNoticed(c *cluster) error {
 	victim := c.random()
 	healthy, victimID := c.others(victim), c.id(victim)
@@ -49,7 +49,7 @@ func joinBeforeDeathIsNoticed(c *cluster) error {
 	killed := time.Now()
 	err = c.await(context.Background(), recoverTimeout, "the remaining nodes to accept mail", func() error { return c.ledger.deliveredSince(killed) })
 	if err != nil {
-		// Without a quorum nothing can be removed. Restart both, so that the run continues.
+		// Without a quorum, no node can be removed. Restart both nodes, so that the run continues.
 		c.ledger.report(unrecovered, "%v", err)
 		c.hosts = append(c.hosts, added)
 		c.publishHosts()

@@ -54,12 +54,12 @@ type message struct {
 	flagUnknown   bool      // a flag change has an unknown outcome, so either value is valid
 	flagSince     time.Time // time of the last flag change request
 	claimed       bool      // a client is working on it
-	pending       bool      // acknowledged but possibly still queued, so its arrival is not yet in the history
+	pending       bool      // acknowledged but possibly still queued, so its arrival is not yet in the linearizability history
 	reported      bool      // a violation has been reported for it
 	unknownSince  time.Time // time of the last request with a possibly unknown outcome
 }
 
-// maxDelay is the longest time after which a change with an unknown outcome can still take effect.
+// maxDelay is how long after its request a change with an unknown outcome can still take effect.
 // Servers time out after a minute, and clients sooner.
 const maxDelay = 80 * time.Second
 
@@ -76,13 +76,13 @@ type ledger struct {
 	mu       sync.Mutex // guards the following fields
 	began    time.Time
 	next     int
-	messages map[string]*message // user/token
+	messages map[string]*message // keyed by user/token
 	order    map[string][]*message
 	uids     map[string]string // user/box/validity/uid → token
 	uidl     map[string]string // user/uidl → token
-	validity map[string]uint32 // user/box
+	validity map[string]uint32 // user/box → UIDVALIDITY
 	floor    map[string]uint32 // user/box → highest UIDNEXT seen so far
-	replies  []ack             // in this round
+	replies  []ack             // acknowledgments in this round
 	history  map[string][]history.Event
 	shards   map[string]int // user → shard
 	totals   totals
@@ -135,7 +135,8 @@ func (l *ledger) report(kind, format string, args ...any) {
 	l.reportLocked(kind, format, args...)
 }
 
-// compose generates a message. Some messages are too large for a single log command.
+// compose generates a message whose subject is a unique token. Some messages are too large for a
+// single Raft log command.
 func (l *ledger) compose(r *rand.Rand) (token, text string) {
 	l.mu.Lock()
 	l.next++
@@ -186,7 +187,7 @@ func (l *ledger) rejected(list []*message) {
 	})
 }
 
-// added records an acknowledged message. uid is 0 if the reply did not include one.
+// added records that a message was acknowledged. The UID is 0 if the reply did not include one.
 func (l *ledger) added(x *message, h *host, began time.Time, uid uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -206,8 +207,8 @@ func (l *ledger) eventLocked(user string, e history.Event) {
 	l.history[user] = append(l.history[user], e)
 }
 
-// promised records an acknowledged message with several recipients. It is either in this
-// recipient's mailbox or queued for later delivery.
+// promised records that a message with several recipients was acknowledged. This recipient's copy
+// is either in the mailbox or queued for later delivery.
 func (l *ledger) promised(x *message, h *host, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -222,8 +223,8 @@ func (l *ledger) ackLocked(user string, h *host, began time.Time, what string) {
 	l.replies = append(l.replies, ack{l.shards[user], h, began, time.Now(), user + ": " + what})
 }
 
-// claim reserves up to n messages in a mailbox that satisfy ok, are not already claimed, and have a
-// fully known state.
+// claim reserves up to n messages in a mailbox for one client. It picks unclaimed messages whose
+// state is fully known and for which the filter function returns true.
 func (l *ledger) claim(user, mailbox string, n int, ok func(*message) bool) (picked []*message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -268,7 +269,7 @@ func (l *ledger) mark(list []*message, fn func(*message)) {
 	}
 }
 
-// removed records that one command has deleted the messages.
+// removed records that the server acknowledged the deletion of the messages by a single command.
 func (l *ledger) removed(list []*message, mailbox string, h *host, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -282,7 +283,7 @@ func (l *ledger) removed(list []*message, mailbox string, h *host, began time.Ti
 	l.ackLocked(user, h, began, fmt.Sprintf("removal of %s", list[0].token))
 }
 
-// movedOne records an acknowledged move to Kept.
+// movedOne records an acknowledged move from INBOX to the mailbox named Kept.
 func (l *ledger) movedOne(x *message, uid uint32, h *host, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -317,7 +318,7 @@ func (l *ledger) flagSet(x *message, on, known bool, h *host, began time.Time) {
 	l.ackLocked(x.user, h, began, "flag of "+x.token)
 }
 
-// identifyLocked returns the message with token and checks its UID against earlier sightings.
+// identifyLocked finds a message by its token and checks that its UID has not changed.
 func (l *ledger) identifyLocked(user, mailbox string, validity, uid uint32, token string) *message {
 	x := l.messages[user+"/"+token]
 	if x == nil {
@@ -344,7 +345,7 @@ func (l *ledger) floorOf(user, mailbox string) uint32 {
 	return l.floor[user+"/"+mailbox]
 }
 
-// observe records a mailbox listing. floor is the result of floorOf from before the read started.
+// observe checks and records a mailbox listing. Pass floorOf's result from before the read started.
 func (l *ledger) observe(user, mailbox string, v mailclient.View, floor uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -378,7 +379,7 @@ func (l *ledger) observe(user, mailbox string, v mailclient.View, floor uint32) 
 	l.eventLocked(user, history.Event{Change: history.Change{Kind: history.Read, Box: mailboxIndex(mailbox)}, Result: out, Call: v.Asked, Return: v.Told})
 }
 
-// counted records the message count of a POP3 session, which was taken between the two given times.
+// counted records the message count that a POP3 session saw at some point between start and end.
 func (l *ledger) counted(user string, count int, start, end time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -35,7 +35,7 @@ const (
 	popClients  = 2
 )
 
-// run starts the clients. They exit when ctx ends, and wait waits for that.
+// run starts the clients. They exit when ctx ends; call load.wait to wait for them.
 func (l *load) run(ctx context.Context, seed uint64) {
 	groups := make(map[int][]string)
 	for _, u := range l.users {
@@ -72,7 +72,7 @@ func (l *load) wait() { l.wg.Wait() }
 func (l *load) pause()  { l.gate.Lock() }
 func (l *load) resume() { l.gate.Unlock() }
 
-// host picks a random host, preferring one that has not failed this client recently.
+// host picks a random host, preferring one on which this client has had no recent error.
 func (l *load) host(r *rand.Rand, avoid map[*host]time.Time) *host {
 	hosts := *l.hosts.Load()
 	for range 4 {
@@ -163,7 +163,7 @@ func (s *sender) sendOne() {
 	}
 }
 
-// requeue queues a message for a retry. After maxAttempts, its outcome remains unknown.
+// requeue queues a message for a retry. After maxAttempts, it is dropped with an unknown outcome.
 func (s *sender) requeue(a *attempt) {
 	if a.count < maxAttempts {
 		s.queue = append(s.queue, a)
@@ -181,8 +181,8 @@ func (s *sender) compose() *attempt {
 	return a
 }
 
-// try sends a message to its remaining recipients and removes those with a final result. After an
-// error, the connection must be closed.
+// try sends a message to its remaining recipients, and removes those that were accepted or rejected
+// after DATA. If it returns an error, the caller must close the connection.
 func (s *sender) try(a *attempt) error {
 	accepted, rejected, err := s.conn.begin(a.to)
 	for user, err := range rejected {
@@ -233,7 +233,7 @@ func (s *sender) try(a *attempt) error {
 	return nil
 }
 
-// done removes a recipient.
+// done removes a recipient that needs no further attempts.
 func (a *attempt) done(user string) {
 	for i, u := range a.to {
 		if u == user {
@@ -387,8 +387,8 @@ func (s *imapSession) failed(err error, list ...*message) error {
 	return err
 }
 
-// watch starts a second session that polls for a message during a move, until end is called. Once
-// the message appears in the new mailbox, it must no longer be in the old one.
+// watch starts a second session that polls for a message during a move, until the returned function
+// is called. Once the message appears in the new mailbox, it must be gone from the old one.
 func (s *imapSession) watch(x *message) (end func()) {
 	c, err := imapLogin(s.host, s.user)
 	if err != nil {
@@ -426,9 +426,9 @@ func (x *message) torn(c *mailclient.Conn) (bool, error) {
 	return true, nil
 }
 
-// mark toggles a flag several times in a row. The point is to send changes to a partitioned leader,
-// which requires a mailbox that is already open. mark stops after a slow reply, because a further
-// change with an unknown outcome would hide a false acknowledgment.
+// mark toggles a flag several times in a row. This gets changes to a leader that has just been
+// partitioned, which only a session with an open mailbox can do. It stops after a slow reply,
+// because a further change with an unknown outcome would hide a false acknowledgment.
 func (s *imapSession) mark(uids map[string]uint32, list []*message) error {
 	if len(list) == 0 {
 		return nil

@@ -51,7 +51,7 @@ type options struct {
 	rate   int
 	dir    string
 	bin    string
-	// poisonBin is the binary for F-45. If it is empty, F-45 is skipped.
+	// poisonBin is the binary for fault F-45 (see poison.go). If it is empty, F-45 is skipped.
 	poisonBin string
 	keep      bool
 	untilBad  bool

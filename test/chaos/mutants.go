@@ -23,9 +23,9 @@ const mutantFaults = "F-02,F-03,F-06,F-07,F-09,F-10,F-11,F-12,F-20,F-21,F-25,F-2
 // mutantTimeout is how long a planted bug may go undetected.
 const mutantTimeout = 10 * time.Minute
 
-// mutants checks that the test detects deliberately planted bugs (all, or the named ones). It
-// builds a binary for each bug, runs it until the first violation, and reports how long that took.
-// All bugs get the same fault schedule, which depends only on the seed.
+// mutants checks that the test detects deliberately planted bugs (all of them, or the named ones).
+// It builds a binary for each bug, tests it until the first violation, and reports how long that
+// took. All bugs get the same fault schedule, which depends only on the seed.
 func mutants(ctx context.Context, o options, names []string) error {
 	dir, err := os.MkdirTemp("", "covey-mutants-")
 	if err != nil {

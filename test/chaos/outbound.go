@@ -85,7 +85,6 @@ func (s *smarthostSession) Data(r io.Reader) error {
 	return nil
 }
 
-// recipient returns a new, unique address.
 func (o *smarthost) recipient() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()

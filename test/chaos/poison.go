@@ -12,10 +12,10 @@ import (
 	"github.com/covey-mail/covey/test/planted"
 )
 
-// poisoned is F-45. It is always the last fault of a run, because it permanently stops a shard.
-// Every node is restarted with a binary that panics on one particular delivery. The affected shard
-// must stop and report that. The other shards and the nodes must keep running, even after a
-// restart.
+// poisoned is fault F-45. It is always the last fault of a run, because it permanently stops a
+// shard. Every node is restarted with a binary that panics on one particular delivery. The affected
+// shard must stop, and the status must show it as stopped. The other shards and the nodes must keep
+// running, even after a restart.
 var poisoned = fault{name: "F-45", what: "a command that panics on every replica"}
 
 // poison runs F-45. The clients are paused when it starts and when it returns.

@@ -33,7 +33,8 @@ func restoreFromBackups(c *cluster) error {
 		}
 		c.sleep(0.3)
 	}
-	// Kill one backed-up node, so that every commit from now on needs a node that keeps its disk.
+	// Kill one of the nodes that will be restored. Every later commit must then be stored on a node
+	// that keeps its current disk.
 	down := c.id(old[0])
 	old[0].logf("kill, before a restore")
 	old[0].kill()
@@ -79,7 +80,7 @@ func (c *cluster) recovers(what string, try func() error) bool {
 
 func (h *host) backupDir() string { return h.mnt + ".backup" }
 
-// backUp copies a host's data directory after a clean stop, or after a kill to simulate a snapshot.
+// backUp copies a host's data directory after a clean stop or, like a disk snapshot, after a kill.
 func (c *cluster) backUp(h *host) error {
 	h.logf("backup")
 	if c.r.IntN(2) == 0 {
@@ -99,7 +100,7 @@ func copyDir(from, to string) error {
 }
 
 // commitsWithout returns a check that passes once every shard has advanced its commit index twice
-// without the given node. The account directory is idle, so it only needs a different leader.
+// without the given node. The directory shard is idle, so it only needs a different leader.
 func (c *cluster) commitsWithout(node string) func() error {
 	commit, advances := make(map[covey.ShardID]uint64), make(map[covey.ShardID]int)
 	return func() error {

@@ -33,7 +33,7 @@ func (s schedule) at(round int) (fault, *rand.Rand) {
 	return s.faults[order[round%n]], rand.New(rand.NewPCG(s.seed, 1<<32+uint64(round)))
 }
 
-// choose returns the faults to run, and the reason for each one that is skipped.
+// choose returns the faults to run and, for each skipped fault, the reason for skipping it.
 func choose(only string) (list []fault, skipped map[string]string, err error) {
 	skipped = make(map[string]string)
 	for _, f := range faults {
@@ -120,7 +120,7 @@ func run(ctx context.Context, o options) error {
 }
 
 // round injects one fault and then checks everything. The clients are paused when it starts and
-// when it returns. from is the state of each account at the start of the round.
+// when it returns. It takes the account states before the round and returns those after it.
 func (c *cluster) round(ctx context.Context, f fault, from map[string]history.Account) (map[string]history.Account, error) {
 	l := c.ledger
 	acked, broken, rejected := l.totals.Acknowledged, c.load.broken.Load(), c.load.deferrals.Load()
@@ -175,8 +175,8 @@ func (c *cluster) revive(f fault) {
 	}
 }
 
-// awaitRecovery waits until every node is ready and every shard accepts mail, and returns the time
-// at which that happened.
+// awaitRecovery waits until every node is ready and every shard accepts mail, and returns the
+// current time.
 func (c *cluster) awaitRecovery(ctx context.Context, healed time.Time) time.Time {
 	err := c.await(ctx, recoverTimeout, "the cluster to recover", func() error {
 		if err := c.settled(); err != nil {
@@ -190,8 +190,8 @@ func (c *cluster) awaitRecovery(ctx context.Context, healed time.Time) time.Time
 	return time.Now()
 }
 
-// deliveredSince returns an error unless every shard, apart from those in except, has acknowledged
-// a request that started after t.
+// deliveredSince returns an error unless every shard has acknowledged a request that started after
+// t. Any shards given as further arguments are ignored.
 func (l *ledger) deliveredSince(t time.Time, except ...int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -248,7 +248,7 @@ func (c *cluster) measureGaps(f fault, injected, recovered, healed time.Time) (l
 	return longest, shard
 }
 
-// timeWithQuorum returns the time from a to b, minus the windows that cover all hosts.
+// timeWithQuorum returns the time from a to b, minus the time in which no host had a quorum.
 func timeWithQuorum(windows []window, hosts int, a, b time.Time) time.Duration {
 	d := b.Sub(a)
 	for _, w := range windows {
@@ -264,7 +264,7 @@ func timeWithQuorum(windows []window, hosts int, a, b time.Time) time.Duration {
 }
 
 // verify reads all mail, compares it with the ledger, and checks the round's histories for
-// linearizability. from is the state of the accounts when the round began; it returns the new one.
+// linearizability. It takes the account states before the round and returns those after it.
 func (c *cluster) verify(ctx context.Context, from map[string]history.Account, began time.Time) (map[string]history.Account, error) {
 	l := c.ledger
 	if err := c.await(ctx, queueTimeout, "the queues to drain", c.drained); err != nil && ctx.Err() == nil {

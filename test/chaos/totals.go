@@ -25,7 +25,7 @@ type totals struct {
 	Again        int            // duplicate copies of outbound messages
 	Changes      int            // acknowledged flag changes, moves and deletions
 	Histories    int            // histories checked for linearizability
-	Undecided    int            // checks that timed out
+	Undecided    int            // linearizability checks that timed out
 	Violations   map[string]int // by kind
 	Faults       map[string]*faultTotals
 	Skipped      map[string]string // reason for each fault that this machine does not support
@@ -34,10 +34,10 @@ type totals struct {
 	running string // name of the current fault; empty before the first
 }
 
-// maxFailures limits the texts kept per kind of violation: one fault can cause thousands.
+// maxFailures limits how many violations of each kind are listed: one fault can cause thousands.
 const maxFailures = 50
 
-// A failure is a failed check, kept for the summary.
+// A failure is a violation that is saved for the final summary.
 type failure struct {
 	Round int
 	Fault string

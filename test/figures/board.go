@@ -62,7 +62,7 @@ type board struct {
 }
 
 // runAll fills the mailboxes for the read tests and runs all contests. The servers alternate within
-// each round, so that changes in machine speed affect all of them.
+// each round, so that changes in machine speed affect them equally.
 func (b *board) runAll(ctx context.Context) error {
 	for _, name := range []string{"dovecot", "covey"} {
 		if s := b.servers[name]; s != nil {
@@ -94,8 +94,8 @@ func (b *board) config(s *server, p bench.Protocol) bench.Config {
 	}
 }
 
-// fill delivers each reader's mail and logs each reader in once, so that first-login costs are not
-// measured.
+// fill delivers mail to the accounts for the read tests and logs in to each once, so that
+// first-login costs are not measured.
 func (b *board) fill(ctx context.Context, s *server) error {
 	b.logf("filling the mailboxes of %s", s.Name)
 	cfg := b.config(s, bench.LMTP)
@@ -131,7 +131,8 @@ func (b *board) runRound(ctx context.Context, c contest, name string, p bench.Pr
 	return nil
 }
 
-// median returns the median of value over a server's results in a contest.
+// median returns the median of one metric, extracted by the given function, over a contest's
+// rounds.
 func (b *board) median(contest, server string, value func(*bench.Result) float64) float64 {
 	var all []float64
 	for _, e := range b.entries {
@@ -152,7 +153,7 @@ func (b *board) rates(c contest) [2]float64 {
 	return [2]float64{b.median(c.name, c.peer, rate), b.median(c.name, "covey", rate)}
 }
 
-// print writes the table to w, and the entries to the -json file if there is one.
+// print writes the results table to w, and the raw results to the -json file if one was given.
 func (b *board) print(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "\tpeer\tpeer/s\tCovey/s\tratio\tgoal\tpeer µs CPU\tCovey µs CPU\tpeer B written\tCovey B written\tpeer p99 ms\tCovey p99 ms\t")

@@ -36,7 +36,7 @@ type bar struct {
 	Y, Width, End       int
 }
 
-// chart draws an SVG chart from a file written with -json, either by peers or by rows.
+// chart draws an SVG chart from the -json output of the peers subcommand or of a row.
 func chart(args []string) error {
 	flags := flag.NewFlagSet("chart", flag.ContinueOnError)
 	in := flags.String("in", "peers.json", "input file, written by peers or by a row with -json")
@@ -71,8 +71,8 @@ func drawAny(w io.Writer, text []byte) error {
 	return b.draw(w)
 }
 
-// draw writes the peers chart. It has no scripts or external resources, and supports light and dark
-// color schemes.
+// draw writes the chart for the peers subcommand. The SVG has no scripts or external resources, and
+// supports light and dark color schemes.
 func (b *board) draw(w io.Writer) error {
 	var pairs []pair
 	for _, c := range contests() {

@@ -27,7 +27,7 @@ type cluster struct {
 	nodes     []*member
 	shards    int
 	replicas  int
-	disrupted bool // a node was stopped; leadership does not move back to it for several minutes
+	disrupted bool // a node was stopped, so leadership may stay unbalanced for several minutes
 }
 
 // A member is one node of a cluster, which may be running or stopped.
@@ -115,7 +115,7 @@ func (m *member) addr(service string) string { return m.host + ":" + strconv.Ito
 // up reports whether the node was started and has not been stopped or killed.
 func (m *member) up() bool { return m.server != nil }
 
-// startNode starts a node and waits until it is ready. It is stopped when the row ends.
+// startNode starts a node and waits until it is ready. The node is stopped when the row ends.
 func (c *cluster) startNode(i int) error {
 	m := c.nodes[i]
 	s, err := startCovey(c.bin, m.dir, m.env...)
@@ -146,8 +146,8 @@ func (c *cluster) restart(i int) (stopped time.Duration, err error) {
 	return stopped, errors.Join(err, c.startNode(i))
 }
 
-// addrs returns the addresses of a service as a comma-separated list. except is the index of a node
-// to omit, or -1 to include all nodes.
+// addrs returns the addresses of a service as a comma-separated list. The second argument is the
+// index of a node to omit, or -1 to include all nodes.
 func (c *cluster) addrs(service string, except int) string {
 	var list []string
 	for i, m := range c.nodes {
@@ -209,7 +209,7 @@ func (c *cluster) problem(ctx context.Context) string {
 	return ""
 }
 
-// maxLag is how far a follower may be behind in a healthy cluster.
+// maxLag is how many log entries a follower may be behind in a healthy cluster.
 const maxLag = 100
 
 // unhealthy describes why the cluster is not healthy, or returns "" if it is.
@@ -258,8 +258,8 @@ func uneven(s *admin.Status, nodes int) string {
 	return ""
 }
 
-// shardsByLeader returns the labels of the shards that each node leads, according to node i. On a
-// busy machine a shard may briefly have no leader, so it waits until all have one.
+// shardsByLeader returns the IDs of the shards that each node leads, according to node i. On a busy
+// machine a shard may briefly have no leader, so the call waits until every shard has one.
 func (c *cluster) shardsByLeader(ctx context.Context, i int) (byNode map[int][]string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -278,8 +278,8 @@ func (c *cluster) shardsByLeader(ctx context.Context, i int) (byNode map[int][]s
 	}
 }
 
-// leaders returns the shards that each node leads. If a shard has no leader, it is named in
-// missing.
+// leaders returns the shards that each node leads or, if a shard has no leader, that shard's ID as
+// the second result.
 func (c *cluster) leaders(s *admin.Status) (byNode map[int][]string, missing string) {
 	byNode = make(map[int][]string)
 	for _, sh := range s.Shards {
@@ -339,11 +339,11 @@ func (c *cluster) steadyRate(ctx context.Context, users int) (float64, error) {
 	return min(max(steadyShare*res.Rate, minSteadyRate), maxSteadyRate), nil
 }
 
-// openConns is large enough that hung operations never delay new ones.
+// openConns is the connection limit of an open loop, so high that hung operations delay no others.
 const openConns = 3000
 
-// during runs a load, calls do after the given delay, and waits for both. Failed operations are not
-// an error, because they are what is being measured.
+// during runs a load, calls the given function after a delay, and waits for both to finish. Failed
+// operations are not an error, because they are what is being measured.
 func (c *cluster) during(ctx context.Context, cfg bench.Config, after time.Duration, do func() error) (res *bench.Result, err error) {
 	err = together(
 		func() (err error) {

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncedWrites appends 8 KiB to a file and syncs it, n times. It returns the duration of each write
-// in milliseconds.
+// syncedWrites performs n synced appends of 8 KiB to a file. It returns the duration of each in
+// milliseconds.
 func syncedWrites(dir string, n int) (took []float64, err error) {
 	err = withAppender(dir, func(write func() (float64, error)) error {
 		for range n {
@@ -44,8 +44,8 @@ func watchDisk(ctx context.Context, dir string) (longest float64, err error) {
 	return longest, err
 }
 
-// withAppender creates a temporary file and calls do with a function that appends 8 KiB, syncs, and
-// returns the elapsed milliseconds.
+// withAppender creates a temporary file and passes the callback a function that appends 8 KiB to
+// it, syncs it, and returns the elapsed milliseconds.
 func withAppender(dir string, do func(write func() (ms float64, err error)) error) (err error) {
 	f, err := os.Create(filepath.Join(dir, "appended"))
 	if err != nil {

@@ -112,7 +112,7 @@ func procField(name, field, fallback string) string {
 	return fallback
 }
 
-// A lab is the environment in which one row runs. Its directory is removed afterwards.
+// A lab is the environment for measuring one row (see the row type). Its directory is temporary.
 type lab struct {
 	options
 	row   string
@@ -124,7 +124,7 @@ type lab struct {
 // stopAll stops all servers, in reverse order of starting.
 func (l *lab) stopAll() { l.stopSince(0) }
 
-// stopSince stops the servers from index first onward, in reverse order of starting.
+// stopSince stops the servers in l.stops[first:], in reverse order of starting.
 func (l *lab) stopSince(first int) {
 	for _, stop := range slices.Backward(l.stops[first:]) {
 		stop()
@@ -137,7 +137,7 @@ func (l *lab) logf(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, l.row+": "+format+"\n", args...)
 }
 
-// loadDuration returns the -duration flag if it is set, else short in a -short run, else full.
+// loadDuration returns the -duration flag if set, or else the default for a full or -short run.
 func (l *lab) loadDuration(full, short time.Duration) time.Duration {
 	switch {
 	case l.duration > 0:
@@ -148,7 +148,7 @@ func (l *lab) loadDuration(full, short time.Duration) time.Duration {
 	return full
 }
 
-// numConns returns the -conns flag if it is set, and otherwise full.
+// numConns returns the -conns flag if it is set, and otherwise the given default.
 func (l *lab) numConns(full int) int {
 	if l.conns > 0 {
 		return l.conns
@@ -156,7 +156,7 @@ func (l *lab) numConns(full int) int {
 	return full
 }
 
-// count returns short in a -short run, and full otherwise.
+// count returns its first argument in a full run and its second in a -short run.
 func (l *lab) count(full, short int) int {
 	if l.short {
 		return short
@@ -287,7 +287,7 @@ type server struct {
 }
 
 // startCovey starts a node on a data directory. The node has default settings, except for the
-// per-address connection limit and env.
+// per-address connection limit and the NAME=value entries in env.
 func startCovey(bin, dir string, env ...string) (*server, error) {
 	n, err := process.Launch(bin, dir, append([]string{"COVEY_LIMITS_PER_ADDRESS=4000"}, env...)...)
 	if err != nil {

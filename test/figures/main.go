@@ -35,11 +35,11 @@ type options struct {
 	duration time.Duration // duration of each load; 0 means the row's default
 	rounds   int           // 0 means the row's default
 	conns    int           // 0 means the row's default
-	users    int           // peers only
-	readers  int           // peers only
+	users    int           // accounts that receive mail; only for the peers subcommand
+	readers  int           // accounts that are read; only for the peers subcommand
 	dir      string        // where the servers keep their data
 	older    string        // path of an older covey binary
-	filled   string        // directory of the filled store; if empty, a temporary one is used
+	filled   string        // where the large mail store (see filledStore) is kept between runs; if empty, it is temporary
 	prefix   string
 	json     string
 }

@@ -15,8 +15,8 @@ var accountsRow = row{
 	run:  runAccounts,
 }
 
-// runAccounts keeps two nodes running and loads them alternately. Recipients are spread over all
-// accounts, so on the large node almost every message is the first in its mailbox.
+// runAccounts keeps two nodes running and sends mail to them alternately. Recipients are spread
+// over all accounts, so with a million accounts almost every message is the first in its mailbox.
 func runAccounts(ctx context.Context, l *lab) ([]figure, error) {
 	many, few := l.count(1_000_000, 2000), l.count(1000, 100)
 	var loads []bench.Config
@@ -52,7 +52,6 @@ func runAccounts(ctx context.Context, l *lab) ([]figure, error) {
 	}, nil
 }
 
-// listValues formats values as a comma-separated list.
 func listValues(values []float64) string {
 	s := ""
 	for i, v := range values {

@@ -152,7 +152,8 @@ func (t *bulkTest) measureDeletion(ctx context.Context) error {
 	})
 }
 
-// measure calls do while the neighbor is active, and records the neighbor's latency.
+// measure calls the given function while the neighbor is active, and records the neighbor's
+// latency.
 func (t *bulkTest) measure(ctx context.Context, name string, do func() error) error {
 	t.logf("%s", name)
 	c, err := t.imap(t.neighbor)
@@ -191,8 +192,8 @@ func (t *bulkTest) measure(ctx context.Context, name string, do func() error) er
 	return nil
 }
 
-// repeat calls do at least once and until done is closed. It returns the duration of each call in
-// seconds.
+// repeat calls a function every bulkInterval, at least once, until the channel is closed. It
+// returns the duration of each call in seconds.
 func repeat(ctx context.Context, done <-chan struct{}, do func() error) (took []float64, err error) {
 	tick := time.NewTicker(bulkInterval)
 	defer tick.Stop()
@@ -224,7 +225,6 @@ func (t *bulkTest) deliver(user string) error {
 	return err
 }
 
-// imap opens an IMAP session and logs in.
 func (t *bulkTest) imap(user string) (*mailclient.Conn, error) {
 	c, err := mailclient.Server{Addr: t.node.Addr["imap"], Reply: bulkTimeout}.Connect()
 	if err != nil {

@@ -25,7 +25,7 @@ var dayRow = row{
 	run:  runDay,
 }
 
-// A dayTest simulates a day of mail turnover. Every account receives and deletes the same amount,
+// A dayTest simulates a day of mail turnover. Every account deletes as much mail as it receives,
 // oldest first. Three in four accounts keep few messages and the fourth keeps many, so messages
 // that arrive together have different lifetimes.
 type dayTest struct {
@@ -39,10 +39,10 @@ type dayTest struct {
 	seed      uint64 // seed of the last load
 }
 
-// Each account keeps enough messages for two POP3 sessions to delete before new mail arrives.
+// Each account keeps enough messages for two POP3 sessions to delete, even if no new mail arrives.
 const (
 	dayKept     = 40 // messages that an account keeps
-	dayHoarded  = 96 // messages that one account in dayHoarders keeps
+	dayHoarded  = 96 // messages that every fourth account (dayHoarders) keeps instead
 	dayHoarders = 4
 
 	dayReaders = 16   // concurrent POP3 sessions
@@ -104,8 +104,8 @@ func (t *dayTest) fill(ctx context.Context) error {
 	return err
 }
 
-// baseline measures intake alone. It then measures deletion alone by deleting about the same
-// amount, evenly across the accounts.
+// baseline measures the SMTP delivery rate without deletion. It then measures the deletion rate
+// without delivery, by deleting about as many messages, evenly across the accounts.
 func (t *dayTest) baseline(ctx context.Context) (intake, deletion float64, err error) {
 	cfg := t.intake(t.node, t.accounts)
 	cfg.Seed, cfg.Duration = t.nextSeed(), t.phase
@@ -171,7 +171,7 @@ func (t *dayTest) mayDeliver(ctx context.Context) error {
 	}
 }
 
-// mayDelete waits until enough messages have been delivered for one session to delete.
+// mayDelete waits until a POP3 session's worth of new messages (dayDeleted) has been delivered.
 func (t *dayTest) mayDelete(ctx context.Context) error {
 	for range dayDeleted {
 		select {

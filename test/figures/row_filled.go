@@ -15,9 +15,9 @@ import (
 	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
-// A filledStore is a data directory with a large amount of mail, shared by the start and store
-// rows. A manifest next to the data records its contents, so that a later run can reuse it or
-// resume an interrupted fill.
+// A filledStore is a data directory with a large amount of mail, shared by the rows named "start"
+// and "store". A manifest next to the data records its contents, so that a later run can reuse it
+// or resume an interrupted fill.
 type filledStore struct {
 	dir string
 
@@ -58,7 +58,7 @@ func (l *lab) fill(ctx context.Context) (*filledStore, error) {
 	return s, s.topUp(ctx, l, missing)
 }
 
-// open reads the manifest. If there is no manifest, any existing data is unknown and is deleted.
+// open reads the manifest. Without a manifest, it deletes any data, whose contents are unknown.
 func (s *filledStore) open() error {
 	text, err := os.ReadFile(s.manifest())
 	if errors.Is(err, os.ErrNotExist) {
@@ -175,7 +175,7 @@ func (l *lab) alternate(ctx context.Context, rounds int, loads ...bench.Config) 
 	return rates, nil
 }
 
-// medianRatio returns the median of the per-round ratios of rates to base. Pairing by round cancels
+// medianRatio returns the median of rates[i]/base[i] over all rounds i. Pairing by round cancels
 // out slow changes in machine speed.
 func medianRatio(rates, base []float64) float64 {
 	ratios := make([]float64, len(rates))
@@ -185,7 +185,7 @@ func medianRatio(rates, base []float64) float64 {
 	return median(ratios)
 }
 
-// numRounds returns the -rounds flag if it is set, else 1 in a -short run, else full.
+// numRounds returns the -rounds flag if set, or else the given default, or 1 in a -short run.
 func (l *lab) numRounds(full int) int {
 	if l.rounds > 0 {
 		return l.rounds

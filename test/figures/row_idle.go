@@ -172,8 +172,8 @@ func (t *idleTest) idle(i int) error {
 	return err
 }
 
-// runCompressed replaces the sessions with ones that use COMPRESS; both sets together could exceed
-// the connection limit. It returns the node's memory usage before and after opening the new ones.
+// runCompressed replaces the sessions with ones that use COMPRESS, because both sets together could
+// exceed the connection limit. It returns the node's memory usage without and with them.
 func (t *idleTest) runCompressed(ctx context.Context, accounts []thirdparty.Account) (before, with float64, err error) {
 	t.closeAll()
 	t.node.Stop()

@@ -16,16 +16,16 @@ var killRow = row{
 	run:  runKill,
 }
 
-// A killTest repeatedly kills a node while sending mail through the others. Each round uses one
-// node as a witness that reports the shard leaders, and kills whichever of the other two leads more
-// shards.
+// A killTest repeatedly kills a node while sending mail through the others. In each round, one of
+// the three nodes (the witness) reports the shard leaders, and whichever of the other two leads
+// more shards is killed.
 type killTest struct {
 	*cluster
 	users int
 	shard map[string]string // shard of each address
 	rate  float64
 
-	led, other   []float64 // gaps in seconds, one per shard and kill
+	led, other   []float64 // gaps in seconds on the killed node's shards and on the others, one per shard and kill
 	baselineGaps []float64 // gaps without a kill, as a baseline
 	detected     []float64 // seconds until a survivor declared the node dead
 	disk         []float64 // per kill, the longest fdatasync of another file on the same disk, in seconds
@@ -104,7 +104,7 @@ func (t *killTest) round(ctx context.Context, n int) error {
 		return err
 	}
 	var led, other []float64
-	var worst bench.Gap // among the other shards
+	var worst bench.Gap // longest gap on the shards that the killed node did not lead
 	for _, g := range s.res.Groups {
 		if slices.Contains(s.led, g.Label) {
 			led = append(led, g.Gap.Seconds)
@@ -170,7 +170,8 @@ func (t *killTest) recordDetection(victim int, killed time.Time) {
 	}
 }
 
-// deathIn returns the first time after the given one at which the log declares node id dead.
+// deathIn returns when the log first declared the node dead, ignoring entries before the given
+// time.
 func deathIn(log, id string, after time.Time) (time.Time, bool) {
 	for line := range strings.Lines(log) {
 		if !strings.Contains(line, `msg="member changed"`) || !strings.Contains(line, "member="+id+" ") || !strings.Contains(line, "state=dead") {

@@ -32,7 +32,7 @@ type largeTest struct {
 	*lab
 	covey, discard *server
 	count          int
-	file           string               // input for dd, the size of count messages
+	file           string               // input file for dd, as large as all the messages together
 	rates          map[string][]float64 // MiB/s
 	limited        string
 }
@@ -84,7 +84,7 @@ func (t *largeTest) send(ctx context.Context, s *server) error {
 		return err
 	}
 	t.rates[s.Name] = append(t.rates[s.Name], res.MiBRate)
-	t.limited = res.Limited // Covey runs last
+	t.limited = res.Limited // keep only Covey's value; Covey runs last
 	return nil
 }
 

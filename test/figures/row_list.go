@@ -46,7 +46,7 @@ func runList(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	pages := n / listRows / 2 // page 1,000 of 2,000
+	pages := n / listRows / 2 // page 1,000 of 2,000 in a full run
 	deep := fmt.Sprintf("/?before=%d", n-(pages-1)*listRows+1)
 	var first, far []float64
 	for range l.numRounds(300) {

@@ -22,7 +22,7 @@ var locateRow = row{
 	run:  runLocate,
 }
 
-// locateInterval is the time between lookups. It keeps their own load negligible.
+// locateInterval is the time between lookups, long enough that they add almost no load.
 const locateInterval = 2 * time.Millisecond
 
 func runLocate(ctx context.Context, l *lab) ([]figure, error) {

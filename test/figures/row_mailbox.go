@@ -72,7 +72,7 @@ func (t *mailboxTest) figures(repeated, arrived, first [2][]float64) []figure {
 }
 
 // timeSelect selects a user's mailbox and fetches the newest envelopes, n times on one connection.
-// It returns the median time.
+// It returns the median time in milliseconds.
 func (t *mailboxTest) timeSelect(ctx context.Context, user int, n int64) (float64, error) {
 	res, err := t.load(ctx, bench.Config{
 		Protocol: bench.IMAP, Addr: t.node.Addr["imap"], Conns: 1, Count: n, Keep: bench.KeepLogin,

@@ -19,9 +19,9 @@ var mixRow = row{
 	run:  runMix,
 }
 
-// Time compression reduces the number of mailboxes needed. It cannot be much higher, because POP3
-// sessions lock their mailbox and are long on a modem. To run both servers at the same compression,
-// the faster one gets proportionally more mailboxes.
+// Time compression reduces the number of mailboxes needed. It cannot be much higher, because a POP3
+// session locks its mailbox and takes a long time over a modem. So that both servers can run at the
+// same compression, the faster one gets proportionally more mailboxes.
 const mixCompression, mixUsers = 50, 6000
 
 // mixFirst is the starting load of the search, as a multiple of the profile's load. It is 3,000
@@ -119,9 +119,9 @@ func runClusterMix(ctx context.Context, l *lab) ([]figure, error) {
 	}, nil
 }
 
-// mix searches for a server's highest passing load, starting at first. start starts the server,
-// given the address of a sink for outbound mail. The server is stopped afterwards, so that its
-// queued mail does not slow down the next measurement.
+// mix searches for a server's highest passing load, beginning with the given load. The callback
+// starts the server, given the address of a sink for outbound mail. The server is stopped
+// afterwards, so that its queued mail does not slow down the next measurement.
 func (l *lab) mix(ctx context.Context, users int, first float64, start func(sink string) (bench.MixConfig, error)) (*bench.MixLoad, error) {
 	sink, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

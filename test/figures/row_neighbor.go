@@ -19,8 +19,8 @@ var neighborRow = row{
 	run:  runNeighbor,
 }
 
-// A neighborTest has a sender that floods one mailbox, and quiet users who each receive and read a
-// message every 100 ms.
+// A neighborTest has a sender that floods one mailbox, and lightly loaded ("quiet") users who each
+// receive and read a message every 100 ms.
 type neighborTest struct {
 	*lab
 	node   *server
@@ -143,7 +143,7 @@ func (t *neighborTest) recordP99(ctx context.Context, cfg bench.Config, p99 *[]f
 	return err
 }
 
-// measureUnderFlood calls measure while the sender is running, and returns the sender's rate.
+// measureUnderFlood measures a quiet user's latency during the flood, and returns the flood's rate.
 func (t *neighborTest) measureUnderFlood(ctx context.Context, user string, q *quiet) (rate float64, err error) {
 	const margin = time.Second
 	cfg := t.intake(t.node, 1)

@@ -27,7 +27,7 @@ var outboundRow = row{
 }
 
 // outboundUsers is the number of users who submit mail. outboundConns is the number of connections
-// to the remote server, and equals Covey's limit per site.
+// to the remote server, and equals Covey's connection limit per destination.
 const (
 	outboundUsers = 64
 	outboundConns = 20
@@ -171,8 +171,8 @@ func (c countSession) Data(r io.Reader) error {
 	return err
 }
 
-// relayRate submits count messages to the server at addr and returns the rate at which they reached
-// the sink.
+// relayRate submits the given number of messages to the server at addr, and returns the rate at
+// which they reached the sink.
 func (s *sink) relayRate(ctx context.Context, addr string, users []thirdparty.Account, count int) (float64, error) {
 	s.got.Store(0)
 	began := time.Now()

@@ -38,8 +38,8 @@ type outboundKill struct {
 
 const (
 	outboundWriters = 16
-	outboundPause   = 80 * time.Millisecond // between a writer's messages
-	arrivalTimeout  = 2 * time.Minute       // for messages that were in flight on the killed node
+	outboundPause   = 80 * time.Millisecond // pause between the messages of one submitting client
+	arrivalTimeout  = 2 * time.Minute       // how long to wait for messages that the killed node was sending
 )
 
 func runOutboundKill(ctx context.Context, l *lab) ([]figure, error) {

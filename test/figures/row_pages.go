@@ -28,7 +28,7 @@ var pagesRow = row{
 type openPage struct {
 	http.Client
 	base    string
-	changed chan struct{} // holds a token after a change notification
+	changed chan struct{} // receives a value when the server notifies the page of a change
 	err     chan error    // receives the error that ended the event stream
 }
 
@@ -131,7 +131,7 @@ func (p *openPage) stream(ctx context.Context) error {
 		if lines.Text() == "data: news" {
 			select {
 			case p.changed <- struct{}{}:
-			default: // a token is already pending
+			default: // a notification is already pending
 			}
 		}
 	}

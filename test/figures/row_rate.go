@@ -15,7 +15,8 @@ var rateRow = row{
 	run:  runRate,
 }
 
-// runRate keeps all three clusters running and loads one at a time. Idle nodes use almost no CPU.
+// runRate keeps all three clusters running and sends mail to one at a time. Idle ones use little
+// CPU.
 func runRate(ctx context.Context, l *lab) ([]figure, error) {
 	users := l.count(1000, 100)
 	clusters := []clusterConfig{{nodes: 1, shards: 16}, {nodes: 3, shards: 16}, {nodes: 3, shards: 1}}
@@ -50,7 +51,7 @@ var remoteRow = row{
 	run:  runRemote,
 }
 
-// At lightRate messages per second, every message finds the nodes idle. There are enough
+// At lightRate messages per second, the nodes are idle whenever a message arrives. There are enough
 // connections that no message waits for another.
 const (
 	lightRate  = 20

@@ -24,7 +24,7 @@ var searchRow = row{
 const searchFiller = 20 // messages per APPEND
 
 func runSearch(ctx context.Context, l *lab) ([]figure, error) {
-	n := l.count(100_000, 1500) // fewer than 1,000 messages are not indexed
+	n := l.count(100_000, 1500) // a mailbox needs at least 1,000 messages to be indexed
 	s, err := l.covey(ctx, thirdparty.Accounts("user", 1))
 	if err != nil {
 		return nil, err
@@ -84,8 +84,8 @@ func (c *rawClient) search(word string) (hits int, err error) {
 	return hits, err
 }
 
-// index triggers indexing by searching, and repeats until the index stops growing. It returns the
-// size of the index and the node's CPU time between the searches.
+// index triggers full-text indexing with a search, and repeats that until the index stops growing.
+// It returns the size of the index and the CPU time that the node used between the searches.
 func (l *lab) index(ctx context.Context, s *server, c *rawClient) (size float64, cpu time.Duration, err error) {
 	for last := 0.0; ; last = size {
 		// A search without an index may hit the time limit, but it still starts the indexing.
@@ -150,7 +150,7 @@ func cpuTime(pid int) (time.Duration, error) {
 	return time.Duration(sum) * time.Second / ticks, nil
 }
 
-// fillMailbox appends n messages to a mailbox of the first account, with group messages per APPEND.
+// fillMailbox appends n messages to a mailbox of the first account, in batches of the given size.
 func fillMailbox(s *server, mailbox string, n, group int, message func(i int) string) error {
 	var wg sync.WaitGroup
 	errs := make([]error, sortFillers)

@@ -83,7 +83,7 @@ func timeSort(s *server, command string, n int) (ms, before, peak float64, err e
 	if _, err := c.do("SELECT INBOX"); err != nil {
 		return 0, 0, 0, err
 	}
-	// Reset the peak.
+	// Reset the kernel's record of peak memory usage (VmHWM).
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", s.PID), []byte("5"), 0); err != nil {
 		return 0, 0, 0, err
 	}

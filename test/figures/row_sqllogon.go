@@ -19,8 +19,8 @@ var sqlLogonRow = row{
 	run:  runSQLLogon,
 }
 
-// runSQLLogon keeps two nodes with the same accounts running and loads them alternately. Each
-// session logs in via POP3 and quits. The test outlasts the cache TTL for database results.
+// runSQLLogon keeps two nodes with the same accounts running and tests them alternately. Each
+// session logs in via POP3 and quits. The test runs longer than the TTL of cached SQL results.
 func runSQLLogon(ctx context.Context, l *lab) ([]figure, error) {
 	accounts := thirdparty.Accounts("user", l.count(1000, 100))
 	builtin, err := l.covey(ctx, accounts)

@@ -15,8 +15,8 @@ var storeRow = row{
 	run:  runStore,
 }
 
-// runStore keeps two nodes with the same accounts running and loads them alternately. The "empty"
-// store is only empty at first, because it keeps the mail from each round.
+// runStore keeps two nodes with the same accounts running and sends mail to them alternately. The
+// "empty" store is only empty at first, because it keeps the mail from each round.
 func runStore(ctx context.Context, l *lab) ([]figure, error) {
 	store, err := l.fill(ctx)
 	if err != nil {

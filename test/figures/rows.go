@@ -22,11 +22,11 @@ type row struct {
 	run  func(ctx context.Context, l *lab) ([]figure, error)
 }
 
-// rows returns the single-node rows, except peers, in the order of docs/performance.md.
+// rows returns the single-node rows in the order of docs/performance.md, without "peers".
 func rows() []row {
 	return []row{
 		largeRow, writtenRow, idleRow, pagesRow, listRow, latencyRow, deliverRow,
-		startRow, // must precede store, which adds mail to the shared filled store
+		startRow, // must precede storeRow, which adds mail to the filledStore that they share
 		accountsRow, storeRow, mailboxRow, sortRow, searchRow, resyncRow, dayRow, neighborRow, bulkRow, outboundRow, deadRow, backlogRow, mixRow, locateRow, sqlLogonRow,
 	}
 }
@@ -36,8 +36,8 @@ func clusterRows() []row {
 	return []row{killRow, restartRow, rateRow, remoteRow, outboundKillRow, clusterMixRow, mtaRow, overloadRow}
 }
 
-// allRows returns every row that can be run by name. The intake row is only available by name,
-// because it needs an older binary.
+// allRows returns every row that can be run by name. The "intake" row is in neither "all" nor
+// "cluster", because it needs an older binary.
 func allRows() []row { return slices.Concat(rows(), clusterRows(), []row{intakeRow}) }
 
 // A figure is one measured value and its goal.
@@ -72,7 +72,7 @@ func (f *figure) verdict() string {
 	return "missed"
 }
 
-// number formats v with three significant digits, or as an integer if it is larger.
+// number formats v with two decimals below 10, one below 100, and none from 100 up.
 func number(v float64) string {
 	switch {
 	case v >= 100 || v <= -100 || v == 0:
@@ -104,7 +104,7 @@ func measure(ctx context.Context, o options, list []row, w io.Writer) (err error
 }
 
 // measure measures the rows and prints the results. Rows that are already in the -json file are
-// skipped, unless the list has only one row. If a row fails, the others still run.
+// skipped, unless only one row was requested. If a row fails, the others still run.
 func (b *build) measure(ctx context.Context, list []row, w io.Writer) error {
 	done, err := readReports(b.json)
 	if err != nil {

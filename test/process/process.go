@@ -49,8 +49,8 @@ type Node struct {
 // services lists the listeners of a test node. Each uses a free port.
 var services = []string{"smtp", "submission", "submissions", "lmtp", "imap", "imaps", "pop3", "pop3s", "metrics"}
 
-// Start starts a node on the data directory and waits until it is ready. env holds additional
-// COVEY_… settings as NAME=value. The node is killed when the test ends.
+// Start starts a node on the data directory and waits until it is ready. Each env argument is an
+// additional setting of the form COVEY_NAME=value. The node is killed when the test ends.
 func Start(t testing.TB, bin, data string, env ...string) *Node {
 	t.Helper()
 	n, err := Launch(bin, data, env...)
@@ -228,7 +228,7 @@ func (n *Node) Covey(ctx context.Context, stdin string, args ...string) (string,
 	return out.String(), nil
 }
 
-// AddUsers creates a domain and accounts in it. Each account's password is its name.
+// AddUsers creates a domain and accounts in it. Each password is the account's local part.
 func (n *Node) AddUsers(ctx context.Context, domain string, names ...string) error {
 	if _, err := n.Covey(ctx, "", "domain", "add", domain); err != nil {
 		return err

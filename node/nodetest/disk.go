@@ -53,7 +53,7 @@ func (f slowFile) Sync() error {
 }
 
 // FillDisk makes the node see no free disk space until FreeDisk is called. Writes still succeed, so
-// this tests the node's reaction to a full disk and not its handling of write errors.
+// this tests how the node reacts to low free space, not how it handles write errors.
 func (n *Node) FillDisk() { n.full.Store(true) }
 
 // FreeDisk undoes FillDisk.

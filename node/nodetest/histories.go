@@ -28,8 +28,8 @@ const (
 	historyMessages = 12
 )
 
-// A History runs IMAP clients against one account and records their requests and responses. The
-// clients append, move, expunge and list messages through randomly chosen nodes.
+// A History runs IMAP clients against one account and records their requests and responses, for a
+// linearizability check. The clients append, move, expunge and list messages on random nodes.
 type History struct {
 	c      *Cluster
 	user   string
@@ -84,7 +84,7 @@ func (h *History) runClient(ctx context.Context, r *rand.Rand) {
 	for ctx.Err() == nil {
 		nodes := h.c.Nodes()
 		n := nodes[r.IntN(len(nodes))]
-		_ = h.with(n, func(d *mailclient.Conn) error { // either the node is down or the outcome is already recorded
+		_ = h.with(n, func(d *mailclient.Conn) error { // the error can be ignored: either the node is down or the outcome is already recorded
 			switch what := r.IntN(10); {
 			case what < 4:
 				return h.add(d)
@@ -185,8 +185,8 @@ func (h *History) remove(d *mailclient.Conn) error {
 	return err
 }
 
-// list opens a mailbox and records its contents. complete reports whether the listing includes
-// every message.
+// list opens a mailbox and records its contents. It reports whether the listing included every
+// message.
 func (h *History) list(d *mailclient.Conn, box int) (complete bool, err error) {
 	v, err := d.View("EXAMINE", boxes[box], mailclient.Subjects)
 	if v.Next == 0 {
@@ -229,8 +229,8 @@ func (h *History) release(x placedMessage) {
 	h.free = append(h.free, x)
 }
 
-// Check stops the clients and lists the account through every running node. It fails the test if
-// the history is not linearizable.
+// Check stops the clients and lists the account's messages through every running node. It fails the
+// test if the history is not linearizable.
 func (h *History) Check() {
 	t := h.c.t
 	t.Helper()

@@ -28,7 +28,7 @@ type Load struct {
 type Ledger struct {
 	Acked   []string      // subjects of messages that got a 250 reply
 	Unknown []string      // subjects of messages with an unknown outcome
-	Refused []string      // negative replies, with their times
+	Refused []string      // negative replies (deferrals and rejections), with their times
 	Gap     time.Duration // longest time between two acknowledgments
 	Slowest time.Duration // longest delivery attempt
 
@@ -49,7 +49,7 @@ func (c *Cluster) Load(through ...*Node) *Load {
 	return l
 }
 
-// Through changes the nodes that receive the deliveries.
+// Through changes the set of nodes to which the load sends mail.
 func (l *Load) Through(nodes ...*Node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,7 +101,7 @@ func (l *Load) record(b *Ledger, subject string, began time.Time, err error) {
 	}
 }
 
-// Acked returns the number of acknowledged messages for the user who has the fewest.
+// Acked returns the lowest number of acknowledged messages of any user.
 func (l *Load) Acked() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -112,7 +112,7 @@ func (l *Load) Acked() int {
 	return lowest
 }
 
-// Mark resets Gap and Slowest, so that they are measured from now.
+// Mark resets the Gap and Slowest fields of every Ledger, so that they are measured from now.
 func (l *Load) Mark() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,8 +121,8 @@ func (l *Load) Mark() {
 	}
 }
 
-// Ledgers returns a copy of every user's ledger. Gap includes the time since the last
-// acknowledgment.
+// Ledgers returns a copy of every user's Ledger. Its Gap field also takes into account the time
+// since the last acknowledgment.
 func (l *Load) Ledgers() map[string]Ledger {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -213,8 +213,8 @@ func (l *Load) check(n *Node, user string, b Ledger) {
 	}
 }
 
-// NoFailures fails the test if a delivery was deferred or has an unknown outcome. If the test
-// process stalled (see watchStalls), such failures are expected and are only logged.
+// NoFailures fails the test if a delivery was deferred, rejected or has an unknown outcome. If the
+// test process stalled (see watchStalls), such failures are expected and are only logged.
 func (l *Load) NoFailures() {
 	l.c.t.Helper()
 	report := l.c.t.Errorf

@@ -17,7 +17,7 @@ func (n *Node) Dial(service string) (*mailclient.Conn, error) {
 // noHost is the ReplyError code for a connection that failed before the message data was sent.
 const noHost = "no host"
 
-// offer starts a transaction for users and returns the connection after the reply to DATA.
+// offer starts an SMTP transaction to the users, and returns a connection ready for the message.
 func (n *Node) offer(users ...string) (*mailclient.Conn, error) {
 	d, err := n.Dial("smtp")
 	if err != nil {

@@ -46,7 +46,7 @@ type Options struct {
 	Shards   int // default 4
 	Replicas int // default 3
 
-	// PowerCuts enables Node.CutPower.
+	// PowerCuts puts each node on a simulated disk, which Node.CutPower requires.
 	PowerCuts bool
 
 	// Configure, if set, is called to adjust the configuration of each new node.
@@ -68,7 +68,7 @@ type Cluster struct {
 	peers     *peerNet
 	hosts     *int // number of hosts on the network
 	nodes     []*Node
-	disrupted atomic.Bool // a node was stopped or partitioned; leadership does not move back to it for several minutes
+	disrupted atomic.Bool // a node was stopped or partitioned, so leadership may stay unbalanced for several minutes
 	stalled   atomic.Bool // see watchStalls
 }
 
@@ -168,8 +168,8 @@ func (c *Cluster) cleanup() {
 	}
 }
 
-// Node adds a node without starting it. When started, it joins the nodes added before it. The first
-// node creates the cluster.
+// Node adds a node without starting it. The first node creates the cluster when it starts, and each
+// later one joins the nodes that were added before it.
 func (c *Cluster) Node() *Node {
 	c.t.Helper()
 	*c.hosts++
@@ -218,7 +218,7 @@ func (n *Node) Move() {
 	n.cluster.peers.register(n.number, n.PeerAddr())
 }
 
-// PeerName returns a host:port for the peer address that stays valid when the node moves.
+// PeerName returns a host:port for the node's peer listener that stays valid after Move.
 func (n *Node) PeerName() string { return peerName(n.number) }
 
 // Started starts a cluster with the given number of nodes, creates the accounts u0 to u7 at
@@ -377,8 +377,8 @@ func (n *Node) Kill() {
 	}
 }
 
-// CutPower simulates a power cut. The node is killed, and seed determines how much of its unsynced
-// data survives (see durabletest.Disk.Crash). It requires Options.PowerCuts.
+// CutPower simulates a power cut. The node is killed, and the random seed determines how much of
+// its unsynced data survives (see durabletest.Disk.Crash). It requires Options.PowerCuts.
 func (n *Node) CutPower(seed uint64) {
 	n.disk.StopAfter(0)
 	n.Kill()
@@ -406,7 +406,7 @@ func (n *Node) ID() covey.NodeID {
 	return n.id
 }
 
-// Name returns the node ID in the form that operators use.
+// Name returns the node ID as a string, as covey status prints it.
 func (n *Node) Name() string { return n.ID().String() }
 
 // PeerAddr returns the address at which other nodes reach this node.
@@ -450,8 +450,8 @@ func (c *Cluster) WaitFor(what string, cond func() bool) {
 	WaitFor(c.t, what, cond)
 }
 
-// WaitFor waits until cond returns true, and fails the test on timeout. what describes the
-// condition.
+// WaitFor waits until cond returns true, and fails the test on timeout. The string describes the
+// condition, for the failure message.
 func WaitFor(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	end := time.NewTimer(waitTimeout)
@@ -503,8 +503,8 @@ func (c *Cluster) unsettled() string {
 	return ""
 }
 
-// rebalancingPaused reports whether an overloaded machine caused a peer link to time out. As
-// after an injected fault, leader rebalancing then pauses for several minutes.
+// rebalancingPaused reports whether leader rebalancing is paused because the test machine is
+// overloaded. A peer link that times out pauses it for several minutes, as an injected fault does.
 func (c *Cluster) rebalancingPaused() bool {
 	logged := func(text string) bool {
 		return slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.Logged(text) })
@@ -530,7 +530,7 @@ func unsettled(s admin.Status, up int) string {
 	return ""
 }
 
-// uneven returns a description if one node leads many more shards than another, and "" otherwise.
+// uneven describes the imbalance if one node leads far more shards than another, or returns "".
 func uneven(s admin.Status) string {
 	fewest, highest := 1<<30, 0
 	for _, p := range s.Peers {

@@ -62,7 +62,7 @@ func (w *peerNet) heal() {
 	w.changed = make(chan struct{})
 }
 
-// state reports whether a path is cut. The channel is closed when that may have changed.
+// state reports whether a path is cut, and returns a channel that is closed on the next change.
 func (w *peerNet) state(v path) (cut bool, changed <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

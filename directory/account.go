@@ -16,12 +16,12 @@ type Account struct {
 	Created  time.Time     // in UTC and whole seconds
 	Origin   Origin
 
-	// AsOf is the directory's log index (Service.Applied) just before a login looked up the
-	// account. It determines whether a revocation (see Ending) applies to that session. It is 0
-	// outside a login.
+	// AsOf is the directory's log index (Service.Applied) just before the account was looked up for
+	// a login, and otherwise 0. A revocation (see Ending) ends only the sessions whose AsOf is
+	// below its own index.
 	AsOf uint64
 
-	// Session identifies a login uniquely within this node. It is 0 outside a login.
+	// Session is a number that identifies the login on this node. It is set only during a login.
 	Session uint64
 
 	// AppPassword is the name of the app password used to log in, or empty if the main password was
@@ -60,7 +60,7 @@ type Domain struct {
 // Settings holds the cluster-wide settings.
 type Settings struct {
 	Quota        int64         // default for new accounts, in bytes; 0 means unlimited
-	Postmaster   covey.Address // receives mail for domains without their own postmaster; may be zero
+	Postmaster   covey.Address // receives postmaster mail for domains that have no such address; may be zero
 	Replicas     int           // desired replicas per mailbox shard, if there are enough nodes: 1, 3 or 5
 	RebuildAfter time.Duration // how long a node may be down before its replicas are rebuilt elsewhere
 }

@@ -10,7 +10,7 @@ import (
 // An entry describes what one address refers to.
 type entry struct {
 	kind    entryKind
-	account Account // Address is not stored, since it is the key; for an alias, only Origin is set
+	account Account // the table omits Address, which is its key; for an alias, only Origin is set
 }
 
 type entryKind byte
@@ -100,7 +100,6 @@ func (t *addressTable) drop(domain int64, local string) {
 	t.bytes += p.size() - before
 }
 
-// size returns the memory used by the partition.
 func (p *partition) size() int { return 8*len(p.slots) + cap(p.data) }
 
 // find returns the slot of an address and whether it was found.
@@ -185,7 +184,6 @@ func (p *partition) compact() {
 	p.data, p.waste = data, 0
 }
 
-// length returns the length of the record in slot i.
 func (p *partition) length(i int) int { return p.lengthAt(int(uint32(p.slots[i])) - 1) }
 
 func (p *partition) lengthAt(at int) int {

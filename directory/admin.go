@@ -8,8 +8,8 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 )
 
-// Found creates (founds) a new cluster; see the Found command. It sets f.First.Time, and returns
-// Exists if this directory already belongs to a cluster.
+// Found creates a new cluster ("found" as in "founder"); see the Found command. It fills in the
+// time of f.First, and returns Exists if this directory already belongs to a cluster.
 func (s *Service) Found(ctx context.Context, f Found) error {
 	if f.Shards == 0 || f.Shards > MaxShards {
 		return covey.Errorf(covey.Invalid, "a cluster must have 1 to %d mailbox shards, not %d", MaxShards, f.Shards)
@@ -207,8 +207,8 @@ func (s *Service) setAlias(ctx context.Context, addr covey.Address, targets []co
 	return limitErr
 }
 
-// changeAlias proposes c, a command that creates or changes the given alias, if checkAliasLimits
-// permits it. It returns the results of that check.
+// changeAlias proposes c, a command that creates or changes alias a, if checkAliasLimits permits
+// it. It returns the aliases that checkAliasLimits found to be within the limits.
 func (s *Service) changeAlias(ctx context.Context, a Alias, c Command) (withinLimits []covey.Address, err error) {
 	select { // serialize changes, so that each check sees the previous change
 	case s.aliasLock <- struct{}{}:

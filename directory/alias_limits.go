@@ -12,7 +12,7 @@ import (
 
 // CheckAlias returns a Limit error if an alias exceeds the expansion limits of Resolve, in which
 // case mail would not reach all its targets. Changes that would create such an alias are rejected,
-// but an earlier version may have created one.
+// but an earlier version of Covey may have created one.
 func (s *Service) CheckAlias(a Alias) error { return s.checkExpansion(a.Address, a) }
 
 // checkExpansion expands an address as if the proposed alias existed, and returns an error if that
@@ -34,8 +34,8 @@ func (s *Service) LeadingTo(addr covey.Address) ([]covey.Address, error) {
 }
 
 // checkAliasLimits returns an error if storing the given alias would push it, or any alias that
-// points to it, over an expansion limit. Otherwise it returns the affected aliases, leaving out any
-// that were already over a limit and still would be.
+// points to it, over an expansion limit. Otherwise it returns those of the affected aliases that
+// will be within the limits after the change.
 //
 // The check runs before the change is proposed. If it ran when the command is applied, replicas
 // running older versions without the check would diverge. Two simultaneous changes on different
@@ -59,8 +59,8 @@ func (s *Service) checkAliasLimits(ctx context.Context, a Alias) (withinLimits [
 	return withinLimits, nil
 }
 
-// aliasLimitError reports that a change to one alias (changed) would push an alias (from) over a
-// limit. The two may be the same.
+// aliasLimitError returns the error for an alias change that would exceed a limit. The changed
+// argument is the alias being edited, and from is the alias that would exceed the limit.
 func aliasLimitError(from, changed covey.Address, err error) error {
 	if from == changed {
 		return covey.Errorf(covey.KindOf(err), "alias %s: %w", aliasName(from), err)
@@ -95,9 +95,9 @@ func hashBase(a covey.Address) uint64 {
 	return xxhash.Sum64String(base.String())
 }
 
-// leadingTo returns the aliases that expand to an address, directly or indirectly. For the usual
-// case of no aliases, it answers from memory. Otherwise it scans all aliases once per nesting
-// level.
+// leadingTo returns the aliases that expand to an address, directly or indirectly. Usually no alias
+// points to the address, and no database query is needed. Otherwise it scans all aliases once per
+// nesting level.
 func (s *State) leadingTo(a covey.Address) (all []covey.Address, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -110,7 +110,6 @@ func (s *State) removeDomain(c RemoveDomain) (any, error) {
 	return nil, s.db.exec("DELETE FROM domain WHERE id = ?+0", d.id)
 }
 
-// publishDomain makes d visible to readers.
 func (s *State) publishDomain(name string, d domain) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()

@@ -33,7 +33,7 @@ type AuthenticatorKind uint8
 const (
 	AppPassword  AuthenticatorKind = iota + 1 // a password for one mail client
 	SecondFactor                              // the TOTP secret and recovery codes
-	SourceState                               // the Policy of an account from an external source, and the state needed to enforce it
+	SourceState                               // for an account from an external source: its Policy and the state needed to enforce it
 	lastAuthenticatorKind
 )
 

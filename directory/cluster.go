@@ -63,7 +63,6 @@ func (s *State) publishCluster(c *cluster, changed Event) {
 	s.changed |= changed
 }
 
-// viewCluster returns the published cluster.
 func (s *State) viewCluster() *cluster {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
@@ -209,8 +208,7 @@ func (s *State) setShardMap(c SetShardMap) (any, error) {
 	return next.epoch, nil
 }
 
-// checkVoters validates the voters of shard id in a cluster with the given number of mailbox
-// shards.
+// checkVoters validates a shard's voters. The last argument is the number of mailbox shards.
 func (c *cluster) checkVoters(id covey.ShardID, voters []covey.NodeID, shards uint32) error {
 	if shards == 0 || uint32(id) > shards {
 		return covey.Errorf(covey.NotFound, "unknown shard %d", id)

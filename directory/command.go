@@ -24,10 +24,10 @@ type Command interface {
 	command() // restricts implementations to this package
 }
 
-// Found creates (founds) a new cluster and is the first command in a directory's log. It fails with
-// Exists if the cluster already exists. The node in First becomes the only member and is assigned
-// every shard. If First is nil, as in logs that predate multi-node clusters, the node list and
-// shard map stay empty.
+// Found creates a new cluster ("found" as in "founder") and is the first command in a directory's
+// log. It fails with Exists if the cluster already exists. The node in First becomes the only
+// member and is assigned every shard. If First is nil, as in logs that predate multi-node clusters,
+// the node list and shard map stay empty.
 type Found struct {
 	Cluster covey.ClusterID
 	Shards  uint32 // mailbox shards are numbered 1 to Shards; cannot be changed later
@@ -61,8 +61,8 @@ type NewAccount struct {
 	Quota    int64  // in bytes; 0 for unlimited, or DefaultQuota
 }
 
-// DefaultQuota, used as an account's quota, selects the value of Settings.Quota at the time the
-// account is created.
+// DefaultQuota, used as an account's quota, selects the value that Settings.Quota has when the
+// command is applied.
 const DefaultQuota = -1
 
 // RemoveAccount removes an account. The result is a Drop. Service.Drops lists the account until the
@@ -84,8 +84,8 @@ type SetAccount struct {
 	Disabled *bool
 }
 
-// SetPassword replaces an account's hash and verifier. Was is the expected current hash; if it is
-// set and does not match, the command fails with Conflict.
+// SetPassword replaces an account's hash and verifier. If the Was field is not empty, it must equal
+// the current hash, or the command fails with Conflict.
 type SetPassword struct {
 	Account  covey.AccountID
 	Hash     string
@@ -139,8 +139,8 @@ type UpdateNode struct {
 	Time time.Time
 }
 
-// SetNodeState marks a member as Active or Draining. It fails with Conflict if the current state is
-// neither State nor Expected.
+// SetNodeState marks a member as Active or Draining. It fails with Conflict unless the member is in
+// the Expected state or already in the requested state.
 type SetNodeState struct {
 	ID       covey.NodeID
 	State    NodeState
@@ -167,8 +167,8 @@ type SetShardMap struct {
 	Changes  map[covey.ShardID][]covey.NodeID
 }
 
-// SetLevel raises the cluster level. It fails with Denied if any member does not support the new
-// level, or if that is below the current one.
+// SetLevel raises the cluster level. It fails with Denied if the requested level is below the
+// current one, or if any member does not support it.
 type SetLevel struct {
 	Level uint32
 }
@@ -181,7 +181,7 @@ type StampNode struct {
 }
 
 // AddKey adds a DKIM key to a domain. It fails with Exists if the selector is in use, and with
-// Limit if the domain has too many keys. Key.Signs determines when the key is used.
+// Limit if the domain has too many keys. Signing with the key starts at the time in Key.Signs.
 type AddKey struct {
 	Key
 	Sealed []byte // the encrypted private key
@@ -231,8 +231,8 @@ type EndLogons struct {
 }
 
 // SetAuthenticator creates or changes an account's authenticator, or removes it if Value is empty.
-// Was is the expected current value (empty for a new authenticator), and a mismatch fails with
-// Conflict. The command fails with Limit if the account would have too many authenticators.
+// The Was field must equal the current value (empty for a new authenticator), or the command fails
+// with Conflict. It fails with Limit if the account would have too many authenticators.
 type SetAuthenticator struct {
 	Account covey.AccountID
 	Authenticator
@@ -251,7 +251,8 @@ type SyncAccount struct {
 }
 
 // SyncAlias creates or updates an alias from an external source. It fails with Exists if the
-// address is managed by Covey or belongs to an external account, since that account may have mail.
+// address is managed by Covey. It also fails with Exists if the address is an external account,
+// which may have mail.
 type SyncAlias struct {
 	Address covey.Address // an empty local part denotes the domain's catch-all
 	Targets []covey.Address

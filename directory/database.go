@@ -141,8 +141,8 @@ CREATE TABLE installed (
 );
 `
 
-// WAL sizes, in bytes, above which a commit triggers a checkpoint. walLimitCopying applies while a
-// snapshot is copying the database file, and exceeding it aborts that copy.
+// Sizes of SQLite's write-ahead log (WAL), in bytes, above which a commit triggers a checkpoint.
+// walLimitCopying applies while a snapshot copies the database file; exceeding it aborts the copy.
 const (
 	walLimit        = 4 << 20
 	walLimitCopying = 64 << 20

@@ -19,7 +19,7 @@ const (
 	MaxResealed = 100  // keys per SealKeys
 	maxSelector = 63   // bytes, the limit for a DNS label
 	maxSealed   = 4096 // bytes
-	maxSecret   = 16   // bytes in a fingerprint
+	maxSecret   = 16   // bytes in the fingerprint of a cluster secret
 )
 
 // A Key describes a domain's DKIM signing key (RFC 6376). The private key is stored only in the
@@ -50,8 +50,8 @@ func (s *Service) Keys(domain string) []Key {
 	return d.keys
 }
 
-// SealedKey returns a key and its encrypted private key. It returns NotFound if the local replica
-// has no such key.
+// SealedKey returns a DKIM key's description and its encrypted ("sealed") private key. It returns
+// NotFound if the local replica has no such key.
 func (s *Service) SealedKey(domain, selector string) (Key, []byte, error) {
 	return s.state.sealedKey(s.state.canonicalDomain(domain), selector)
 }

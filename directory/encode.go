@@ -9,9 +9,9 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// An encoded command starts with a version byte and a type byte. The fields follow in struct order.
-// Optional fields are preceded by a boolean, and times are Unix seconds. A command uses the lowest
-// version that can represent it, so commands in existing logs keep their encoding.
+// An encoded command starts with a format version byte and a type byte. The fields follow in struct
+// order. Optional fields are preceded by a boolean, and times are Unix seconds. A command uses the
+// lowest version that can represent it, so commands in existing logs keep their encoding.
 const (
 	version1 = 1
 	version2 = 2 // nodes and the shard map
@@ -276,7 +276,7 @@ func readSettings(r *wire.Reader) SetSettings {
 	return SetSettings{Quota: readOptional(r, readQuota), Postmaster: readOptional(r, readAddress)}
 }
 
-// readList reads a list of at most limit elements, each of which takes at least size bytes.
+// readList reads a list of limited length. size is the minimum encoded size of an element.
 func readList[T any](r *wire.Reader, size, limit int, read func(*wire.Reader) T) []T {
 	n := r.Count(size)
 	if n > limit {

@@ -8,7 +8,7 @@ import (
 )
 
 // encodeAccountCommand encodes the commands for profiles, sessions, and external accounts and
-// aliases (version 6).
+// aliases. They were added in version 6 of the command format.
 func encodeAccountCommand(c Command, b []byte) (byte, []byte) {
 	switch c := c.(type) {
 	case SetInfo:
@@ -55,7 +55,6 @@ func readField(r *wire.Reader) Field {
 	return Field{Key: readText(r, MaxFieldKey), Value: readText(r, MaxFieldText)}
 }
 
-// encodeAuthenticatorCommand encodes a SetAuthenticator (version 7).
 func encodeAuthenticatorCommand(c Command, b []byte) (byte, []byte) {
 	if c, ok := c.(SetAuthenticator); ok {
 		b = append(wire.AppendUint(b, uint64(c.Account)), byte(c.Kind))

@@ -12,8 +12,8 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// encodeClusterCommand encodes the commands for nodes, the shard map and replication settings
-// (version 2).
+// encodeClusterCommand encodes the commands for nodes, the shard map and replication settings. They
+// were added in version 2 of the command format.
 func encodeClusterCommand(c Command, b []byte) (byte, []byte) {
 	switch c := c.(type) {
 	case Found:
@@ -123,7 +123,7 @@ func readSetShardMap(r *wire.Reader) SetShardMap {
 	for range shards {
 		id := readUint32(r)
 		if id < next || id > MaxShards {
-			r.Fail("shard out of order")
+			r.Fail("shard IDs are not ascending or are out of range")
 			return c
 		}
 		next = id + 1
@@ -173,7 +173,6 @@ func readRebuildAfter(r *wire.Reader) time.Duration {
 	return time.Duration(n) * time.Second
 }
 
-// encodeStampCommand encodes a StampNode (version 3).
 func encodeStampCommand(c Command, b []byte) (byte, []byte) {
 	stamp, ok := c.(StampNode)
 	if !ok {

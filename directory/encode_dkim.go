@@ -7,7 +7,7 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// encodeKeyCommand encodes the commands for DKIM keys (version 4).
+// encodeKeyCommand encodes the DKIM key commands, added in version 4 of the command format.
 func encodeKeyCommand(c Command, b []byte) (byte, []byte) {
 	switch c := c.(type) {
 	case AddKey:

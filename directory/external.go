@@ -49,14 +49,14 @@ type Outside interface {
 // deferred until RemoveAccount frees the address.
 var ErrReplaced = covey.Errorf(covey.Unavailable, "the address is now an alias in the external source, but Covey still has an account with mail for it; see `covey user remove`")
 
-// External is an external source's entry for an address. It is an alias if it has Targets, and
-// otherwise an account.
+// External is an external source's entry for an address. It describes an alias if Targets is not
+// empty, and otherwise an account.
 type External struct {
 	Address  covey.Address   // for an alias, an empty local part denotes the catch-all
-	Secret   string          // as in AddAccount
+	Secret   string          // a plaintext password or a hash; see AddAccount
 	Quota    int64           // in bytes; DefaultQuota means the default for a new account and no change for an existing one
 	Disabled bool            // cannot log in
-	Policy   Policy          // for an account; stored since LevelPolicies
+	Policy   Policy          // for an account; ignored while the cluster level is below LevelPolicies
 	Targets  []covey.Address // must be in local domains; nonexistent targets are skipped
 }
 
@@ -87,7 +87,7 @@ func (s *Service) Sync(ctx context.Context, x External) (Account, error) {
 	return s.syncAccount(ctx, x)
 }
 
-// checkAddress validates the address of an account or, if alias is set, of an alias.
+// checkAddress validates an address. If the alias argument is true, a catch-all is valid too.
 func checkAddress(a covey.Address, alias bool) error {
 	if a.Local == "" && alias {
 		_, err := covey.ParseDomain(a.Domain)
@@ -102,7 +102,7 @@ func (s *Service) syncAccount(ctx context.Context, x External) (Account, error) 
 	if secretErr != nil {
 		secretErr, x.Secret = fmt.Errorf("account %s: %w", x.Address, secretErr), ""
 	}
-	const maxAttempts = 8 // a new account with a policy needs three attempts even without conflicts
+	const maxAttempts = 8 // a new account with a policy needs three iterations even without conflicts
 	for attempt := 1; ; attempt++ {
 		current, err := s.state.credentials(x.Address)
 		if err != nil {
@@ -125,7 +125,7 @@ func (s *Service) syncAccount(ctx context.Context, x External) (Account, error) 
 			err = s.proposeExternal(ctx, *c)
 		}
 		if errors.Is(err, covey.Conflict) && attempt < maxAttempts {
-			continue // another node just synced it too, perhaps with a different salt
+			continue // another node just synced the account too, perhaps with a different salt
 		}
 		if err != nil {
 			return Account{}, err
@@ -138,7 +138,7 @@ func (s *Service) syncAccount(ctx context.Context, x External) (Account, error) 
 	}
 }
 
-// checkSecret returns an error if passwords cannot be verified against secret.
+// checkSecret returns an error if a secret is neither a usable password nor a valid hash.
 func checkSecret(secret string) error {
 	_, value, clear := password.Split(secret)
 	switch {
@@ -150,8 +150,8 @@ func checkSecret(secret string) error {
 	return password.Check(secret)
 }
 
-// syncCommand returns the command that brings an account in line with x, or nil if it already
-// matches. current is nil if the account does not exist.
+// syncCommand returns the command that makes an account match x, or nil if it already does. The
+// current argument is nil if the account does not exist.
 func (s *Service) syncCommand(ctx context.Context, current *Credentials, x External) (*SyncAccount, error) {
 	if current == nil {
 		current = &Credentials{}

@@ -17,9 +17,9 @@ func (s *State) canonical(a covey.Address) covey.Address {
 	return a
 }
 
-// canonicalDomain returns the form (Unicode or xn--) in which a domain is stored, or the xn-- form
-// for an unknown domain. The two forms are the same name (RFC 5890 section 2.3.2.4), but earlier
-// releases stored whichever form they were given.
+// canonicalDomain returns a domain name in the form (Unicode or xn--) in which it is stored, or in
+// xn-- form if it is unknown. The two forms are the same name (RFC 5890 section 2.3.2.4), but
+// earlier releases stored whichever form they were given.
 func (s *State) canonicalDomain(name string) string {
 	if !International(name) {
 		return name
@@ -42,8 +42,8 @@ func (s *State) canonicalDomain(name string) string {
 	return ascii
 }
 
-// International reports whether a lower-case domain may be an IDN, with both a Unicode and an xn--
-// form.
+// International reports whether a lower-case domain may be an internationalized domain name (IDN),
+// which has both a Unicode and an xn-- form.
 func International(name string) bool {
 	if strings.Contains(name, "xn--") {
 		return true
@@ -56,7 +56,7 @@ func International(name string) bool {
 	return false
 }
 
-// Local reports whether a domain, in either IDN form, is local. It does not block.
+// Local reports whether this cluster hosts a domain, given in either IDN form. It does not block.
 func (s *Service) Local(name string) bool {
 	_, ok := s.state.domain(s.state.canonicalDomain(strings.ToLower(name)))
 	return ok

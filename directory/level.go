@@ -11,7 +11,7 @@ const LevelQueues = 2
 // LevelStamps adds disk stamps, which detect a rolled-back disk (directory command version 3).
 const LevelStamps = 3
 
-// LevelOutgoing adds the outbound queue (storage command version 3) and its queries.
+// LevelOutgoing adds the outbound queue (storage command version 3) and the calls that query it.
 const LevelOutgoing = 4
 
 // LevelKeys adds DKIM keys (directory command version 4).
@@ -20,8 +20,8 @@ const LevelKeys = 5
 // LevelTexts adds named configuration values (SetText, directory command version 5).
 const LevelTexts = 6
 
-// LevelOutside adds account profiles and external accounts and aliases (directory command version
-// 6).
+// LevelOutside adds account profiles, as well as accounts and aliases from an external source
+// (directory command version 6).
 const LevelOutside = 7
 
 // LevelSessions adds the IMAP capabilities that the first release lacked. Tying them to a level
@@ -50,8 +50,8 @@ const LevelFilters = 13
 // LevelOver lets nodes exchange the list of over-quota accounts without opening a bulk connection.
 const LevelOver = 14
 
-// LevelPolicies adds login policies for SQL accounts, and revokes their app passwords and browser
-// sessions when they are disabled.
+// LevelPolicies adds login policies for SQL accounts. From this level on, disabling such an account
+// revokes its app passwords and browser sessions.
 const LevelPolicies = 15
 
 // LevelReserve adds the ability to skip account IDs (directory command version 8).

@@ -24,8 +24,8 @@ func (p Page) limit() int {
 	return p.Limit
 }
 
-// each calls list for each selected domain until the page is full. It passes the local part after
-// which the listing starts, and the number of entries still needed.
+// each calls the list function for each selected domain until the page is full. It passes the local
+// part after which the listing starts, and the number of entries still needed.
 func (p Page) each(s *State, list func(domain, after string, limit int) (int, error)) error {
 	var names []string
 	if p.Domain == "" {
@@ -103,8 +103,8 @@ func (s *Service) Aliases(p Page) ([]Alias, error) {
 	return all, err
 }
 
-// InShard returns up to limit accounts of a shard with IDs greater than after, in ID order. A limit
-// of 0 or above MaxPage means MaxPage. It scans the accounts of all shards, so it is intended for
+// InShard returns a page of a shard's accounts in ID order, starting after the given ID. A limit of
+// 0 or above MaxPage means MaxPage. It scans the accounts of all shards, so it is intended for
 // background jobs and operator commands.
 func (s *Service) InShard(shard covey.ShardID, after covey.AccountID, limit int) ([]Account, error) {
 	return s.state.inShard(shard, after, Page{Limit: limit}.limit())

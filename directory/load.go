@@ -61,7 +61,6 @@ func (db *database) loadAddresses(a *addressCache, accounts int64) error {
 	})
 }
 
-// eachAddress calls f for every account and alias address.
 func (db *database) eachAddress(f func(domain int64, local string, e entry)) error {
 	for _, q := range []string{
 		"SELECT domain, local, origin, id, shard, quota, created, disabled FROM account",

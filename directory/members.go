@@ -13,7 +13,7 @@ import (
 // Nodes returns the current members, sorted by ID. The caller owns the slice.
 func (s *Service) Nodes() []Node { return slices.Clone(s.state.viewCluster().members) }
 
-// Senders returns the members whose version supports outbound mail.
+// Senders returns the nodes whose version of Covey supports outbound mail.
 func (s *Service) Senders() (ids []covey.NodeID) {
 	for _, m := range s.Nodes() {
 		if m.Level >= LevelOutgoing {
@@ -65,7 +65,7 @@ func (s *Service) ShardMap() (map[covey.ShardID][]covey.NodeID, uint64) {
 // shared and must not be modified.
 func (s *Service) Voters(id covey.ShardID) []covey.NodeID { return s.state.viewCluster().shards[id] }
 
-// Level returns the cluster level, which every member supports.
+// Level returns the cluster level: the feature level in use, which all members support.
 func (s *Service) Level() uint32 {
 	m, _ := s.state.view()
 	return m.level
@@ -139,7 +139,7 @@ func (s *Service) RemoveNode(ctx context.Context, id, replacedBy covey.NodeID) e
 }
 
 // SetShardMap sets the desired voters of some shards if the map still has the expected epoch, and
-// returns the new epoch; see the SetShardMap command. If a call fails with Unknown but did take
+// returns the new epoch; see the SetShardMap command. If a call returns covey.Unknown but did take
 // effect, a retry returns Conflict.
 func (s *Service) SetShardMap(ctx context.Context, expected uint64, changes map[covey.ShardID][]covey.NodeID) (uint64, error) {
 	for id, voters := range changes {
@@ -182,7 +182,8 @@ func (s *Service) Settings() Settings {
 	return Settings{Quota: m.quota, Postmaster: m.postmaster, Replicas: m.replicas, RebuildAfter: m.rebuild}
 }
 
-// SetSettings changes the settings that are not nil in c. A postmaster address must exist.
+// SetSettings changes the settings that are not nil in c. If c names a postmaster, that address
+// must exist.
 func (s *Service) SetSettings(ctx context.Context, c SetSettings) error {
 	switch {
 	case c.Quota != nil && *c.Quota < 0:

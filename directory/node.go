@@ -15,7 +15,7 @@ const (
 	MaxNodes     = 1024   // current members
 	maxNodesEver = 16_384 // including removed nodes, which are kept forever
 	MaxVoters    = 7      // per shard
-	maxNodeText  = 64     // bytes in a zone or version
+	maxNodeText  = 64     // bytes in a zone name or version string
 	maxHostPort  = covey.MaxDomain + len("[]:65535")
 )
 

@@ -11,10 +11,9 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// Access is a set of ways to use an account. The values are persisted.
+// Access is a bit set of the services that an account can use. The values are persisted.
 type Access uint8
 
-// The ways to use an account.
 const (
 	AccessIMAP    Access = 1 << iota // logging in with IMAP
 	AccessPOP3                       // logging in with POP3
@@ -93,8 +92,8 @@ func (c *Credentials) SourceState(name string) []byte {
 	return c.Authenticators[i].Value
 }
 
-// policyDiffers reports whether p differs from the account's stored policy; current is nil for a
-// new account. It returns false while the cluster has nodes too old to enforce policies.
+// policyDiffers reports whether p differs from the account's stored policy. The current argument is
+// nil for a new account. The result is false while any node is too old to enforce policies.
 func (s *Service) policyDiffers(current *Credentials, p Policy) bool {
 	var stored []byte
 	if current != nil {
@@ -145,14 +144,14 @@ func (s *Service) OutsideInUse() bool {
 }
 
 // revoke removes the credentials and sessions that must not survive a change to an external
-// account. It does nothing below LevelPolicies, to stay identical with older replicas, which apply
-// the same commands without revoking anything. The caller must hold mu.
+// account. Below LevelPolicies it does nothing, because replicas on older versions revoke nothing
+// and all replicas must stay identical. The caller must hold mu.
 func (s *State) revoke(old, updated Credentials) error {
 	if s.meta.level < LevelPolicies || old.Origin == FromCovey {
 		return nil
 	}
-	// The source may later reuse a disabled or deleted account for a different person. Checking
-	// old.Disabled covers accounts that were disabled under an older version of Covey.
+	// The source may later reuse a disabled or deleted account for a different person, so delete
+	// its app passwords. Checking old.Disabled covers accounts that an older version disabled.
 	if old.Disabled || updated.Disabled {
 		if err := s.db.exec("DELETE FROM authenticator WHERE account = ?+0 AND kind = ?+0", int64(old.ID), int64(AppPassword)); err != nil {
 			return err

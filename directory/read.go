@@ -230,8 +230,8 @@ func (s *State) oldestAccount(domain string) (*Credentials, error) {
 	return a, err
 }
 
-// accounts returns up to limit accounts of a domain, sorted by local part. It includes only local
-// parts that sort after the given one and start with prefix.
+// accounts returns a page of a domain's accounts, sorted by local part. It includes only local
+// parts that have the given prefix and are greater than the after argument.
 func (s *State) accounts(domain, prefix, after string, limit int) ([]Account, error) {
 	d, ok := s.domain(domain)
 	if !ok {
@@ -287,8 +287,8 @@ func (s *State) aliases(domain, prefix, after string, limit int) ([]Alias, error
 	return list, err
 }
 
-// verifiers returns the SCRAM verifiers of the accounts whose IDs are multiples of step and less
-// than end.
+// verifiers returns the SCRAM verifiers of the accounts with IDs step, 2*step, 3*step and so on,
+// stopping before the ID given as end.
 func (s *State) verifiers(step, end covey.AccountID) ([]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -308,7 +308,7 @@ func (s *State) verifiers(step, end covey.AccountID) ([]string, error) {
 	return list, nil
 }
 
-// drops returns up to limit removed accounts whose shards may still hold mail.
+// drops returns a limited number of removed accounts whose shards may still hold mail.
 func (s *State) drops(limit int) ([]Drop, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 )
 
 // ReserveAccountIDs ensures that new accounts get IDs above Highest. It is needed after a restore
-// from backups, when shards may hold mail for accounts that the directory's older backup lacks.
+// in which the directory's backup is older than a shard's, and so lacks accounts that have mail.
 type ReserveAccountIDs struct{ Highest covey.AccountID }
 
 func (ReserveAccountIDs) command() {}
@@ -25,7 +25,7 @@ func (s *Service) NextAccountID() covey.AccountID {
 	return m.nextAccount
 }
 
-// ReserveAccountIDs ensures that new accounts get IDs above highest.
+// ReserveAccountIDs ensures that new accounts get IDs above the given one.
 func (s *Service) ReserveAccountIDs(ctx context.Context, highest covey.AccountID) error {
 	if highest > maxReservedID {
 		return covey.Errorf(covey.Invalid, "account ID %d is too high", highest)

@@ -172,8 +172,8 @@ func (r *resolver) address(to covey.Address, depth int) (hit bool, err error) {
 }
 
 // onlyReplaced returns err if it is ErrReplaced, and otherwise nil. Unlike other source errors,
-// ErrReplaced defers mail even if the directory has the account. Otherwise an alias's other targets
-// would receive the message and this one would never get it.
+// ErrReplaced defers mail even if the directory has the account. If it did not, a message for an
+// alias would be delivered to the other targets and never reach the replaced address.
 func onlyReplaced(err error) error {
 	if errors.Is(err, ErrReplaced) {
 		return err
@@ -194,7 +194,7 @@ func (r *resolver) querySource(addr covey.Address) error {
 	return err
 }
 
-// exact expands an address without trying any fallback.
+// exact expands an address as given, without stripping +detail or trying the catch-all.
 func (r *resolver) exact(to covey.Address, depth int) (hit bool, err error) {
 	if r.steps++; r.steps > maxSteps {
 		return false, covey.Errorf(covey.Limit, "%w", covey.Boundf("the alias expands to more than %d addresses", maxSteps))

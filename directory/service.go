@@ -13,8 +13,8 @@ import (
 
 // A Proposer submits commands to the directory's Raft group. It is implemented by replica.Host.
 type Proposer interface {
-	// Propose waits until cmd has been applied on this node and returns its result. Unavailable
-	// means that the command was not applied, and Unknown means that it may yet take effect.
+	// Propose waits until cmd has been applied on this node and returns its result. The error is
+	// covey.Unavailable if the command was not applied, and covey.Unknown if it may yet be.
 	Propose(ctx context.Context, id covey.ShardID, cmd []byte) (any, error)
 
 	// ReadIndex waits until everything committed before the call has been applied on this node, or
@@ -134,8 +134,8 @@ func (s *Service) ByID(_ context.Context, id covey.AccountID) (Account, error) {
 }
 
 // Removed reports whether an account existed and has been removed. IDs are assigned in ascending
-// order and never reused, so a missing ID below the next unassigned one belongs to a removed
-// account, unless it was reserved. Removed returns false if the local replica cannot tell.
+// order and never reused, so an ID below NextAccountID that has no account was removed, unless
+// ReserveAccountIDs skipped it. Removed returns false if the local replica cannot tell.
 func (s *Service) Removed(id covey.AccountID) (bool, error) {
 	m, _ := s.state.view() // read before the lookup, so a newly added account is not taken for a removed one
 	a, err := s.state.byID(id)

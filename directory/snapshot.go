@@ -198,8 +198,9 @@ func (r *restorer) Leave() {
 }
 
 // Install replaces the directory with a snapshot received through Restore. It must be called from
-// the goroutine that calls Apply. On success, the new state and meta (at most snapshot.MetaSize
-// bytes) are on stable storage, readers see the new state, and watchers have been notified.
+// the goroutine that calls Apply. On success, the new state and the meta argument (at most
+// snapshot.MetaSize bytes) are on stable storage, readers see the new state, and watchers have been
+// notified.
 //
 // Install returns covey.Invalid for a snapshot older than Applied. After Invalid or DiskFull,
 // nothing has changed. After any other error no more commands are applied, and the next OpenState
@@ -222,7 +223,7 @@ func (s *State) Install(in snapshot.Restorer, meta []byte) error {
 	return err
 }
 
-// replace replaces the current database with the staged one. Readers block during the switch.
+// replace switches to the staged database. Readers block during the switch.
 func (s *State) replace() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -256,8 +257,8 @@ func (s *State) swapFiles() error {
 	return s.reload()
 }
 
-// Installed returns the meta argument of the Install that produced this directory, or nil if there
-// was none.
+// Installed returns the meta argument of the last Install, or nil if no snapshot has been
+// installed.
 func (s *State) Installed() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()

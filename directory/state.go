@@ -18,8 +18,8 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// commandsPerCommit is the number of commands in one SQLite transaction. Until it commits, the Raft
-// log keeps them durable.
+// commandsPerCommit is the number of commands in one SQLite transaction. Until the transaction
+// commits, they are durable only in the Raft log.
 const commandsPerCommit = 1000
 
 // A Config configures a State.
@@ -66,7 +66,7 @@ type State struct {
 	endings        []Ending // session revocations since the last notify
 	endingWatchers []func(Ending)
 
-	aliasTargets targetSet // nil until an alias is changed through this node
+	aliasTargets targetSet // built by the first call to leadingTo; nil until then
 
 	copies    snapshot.Copies // snapshots being read by other nodes
 	restoring *restorer       // the restore in progress, or nil
@@ -107,7 +107,6 @@ func newCaches(cfg Config) caches {
 	}
 }
 
-// meta is the row of the meta table.
 type meta struct {
 	applied     uint64
 	hash        uint64 // see State.Hash
@@ -152,7 +151,6 @@ func (r row) entry() entry {
 	return entry{}
 }
 
-// origin returns the origin of the account or alias.
 func (r row) origin() Origin { return r.entry().account.Origin }
 
 // OpenState opens the database, creating an empty one if necessary. It fails if another process has
@@ -194,9 +192,9 @@ func (s *State) Applied() uint64 {
 	return s.meta.applied
 }
 
-// Hash returns Applied and the running hash of all commands up to that index and their effects.
-// Replicas at the same index have the same hash. If the database predates this feature, the hash
-// covers only the commands applied since the upgrade.
+// Hash returns the applied index and the running hash of all commands, and their effects, up to
+// that index. Replicas at the same index have the same hash. If the database predates running
+// hashes, the hash covers only the commands applied since the upgrade.
 func (s *State) Hash() (index, hash uint64) {
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()
@@ -345,9 +343,9 @@ func (s *State) checkpointLocked() (uint64, error) {
 }
 
 // Recover makes the State usable again after covey.DiskFull from Apply (as a panic) or from
-// Checkpoint. It rolls back to the last commit, passes that commit's index to replay, and applies
-// the commands that replay supplies without writing to disk. Readers never see an intermediate
-// state. If Recover fails, the State applies no further commands.
+// Checkpoint. It rolls back to the last commit and calls the replay function with that commit's
+// index. The commands that the function supplies are applied in memory only. Readers never see an
+// intermediate state. If Recover fails, the State applies no further commands.
 func (s *State) Recover(replay func(after uint64, apply func([]seglog.Command) []any) error) error {
 	err := s.recover(replay)
 	s.notify()
@@ -404,7 +402,7 @@ func (s *State) Close() error {
 	}
 	s.closed = true
 	s.viewMu.Lock()
-	s.addresses.discardAll() // otherwise the cache would keep reporting addresses as unknown
+	s.addresses.discardAll() // a complete cache would keep answering lookups after Close
 	s.viewMu.Unlock()
 	return errors.Join(err, s.db.close())
 }

@@ -39,10 +39,10 @@ func (s *Service) WatchQuotas(f func(Account)) {
 	s.state.quotaWatchers = append(s.state.quotaWatchers, f)
 }
 
-// An Ending revokes an account's existing sessions because the password was changed or the account
-// was disabled or removed. Later changes to the account do not undo the revocation.
+// An Ending is a revocation of an account's existing sessions, for example because the password was
+// changed or the account was disabled or removed. Later changes to the account do not undo it.
 type Ending struct {
-	Account covey.AccountID // 0 means all accounts; used after a snapshot, where individual changes are unknown
+	Account covey.AccountID // 0 means all accounts; used after installing a snapshot, which does not list changes
 	Before  uint64          // sessions are revoked if their Account.AsOf is below this index
 }
 

@@ -38,9 +38,9 @@ func NewHasher(n int) *Hasher {
 	return &Hasher{slots: make(chan struct{}, n), memory: memory.New(minBudget, memoryTimeout), maxHashBytes: maxMemory << 10}
 }
 
-// NewHasherWithin returns a Hasher for a process with a memory limit of limit bytes. Concurrent
+// NewHasherWithin returns a Hasher for a process with the given memory limit in bytes. Concurrent
 // hashes share an eighth of the limit. A hash that needs more than a quarter of the limit is not
-// verified, because it could get the process killed. Both amounts are at least 64 MiB.
+// verified, because it could get the process killed. Neither amount is ever below 64 MiB.
 func NewHasherWithin(limit int64) *Hasher {
 	h := NewHasher(0)
 	if limit > 0 {
@@ -142,9 +142,9 @@ func (h *Hasher) Scram(ctx context.Context, password string) (string, error) {
 	return h.ScramLike(ctx, password, "")
 }
 
-// ScramLike is like Scram but reuses the salt of an existing verifier of the same account, provided
-// that verifier has the current iteration count. All of an account's passwords need the same salt,
-// because the server sends the salt before it knows which password the client will use.
+// ScramLike is like Scram but reuses the salt of the account's existing verifier (the last
+// argument), if that has the current iteration count. All of an account's passwords need the same
+// salt, because the server sends the salt before it knows which password the client will use.
 func (h *Hasher) ScramLike(ctx context.Context, password, like string) (string, error) {
 	if err := Acceptable(password); err != nil {
 		return "", err

@@ -17,9 +17,9 @@ import (
 
 // ScramIterations is the iteration count of new SCRAM verifiers. With a stolen database, an
 // attacker can crack either the verifier or the password hash, so the verifier must not be much
-// cheaper. With this count, one guess takes 15 ms, against 40 ms for a new argon2id hash on the
-// same CPU. Clients pay this cost at every login. The count cannot be raised, because Cyrus SASL,
-// which many mail clients use, rejects counts above 65,536.
+// cheaper to attack. With this count, one guess takes 15 ms, compared with 40 ms for a new argon2id
+// hash. Clients pay this cost at every login. The count cannot be raised, because Cyrus SASL, which
+// many mail clients use, rejects counts above 65,536.
 const ScramIterations = 65_536
 
 // OldIterations is the iteration count of older verifiers, and the minimum that RFC 7677 section 4

@@ -9,8 +9,8 @@ const (
 	maxChangeRunLength = 16
 )
 
-// changedSince returns a superset of the messages in mb that changed after s, as sorted, disjoint
-// ranges.
+// changedSince returns a superset of the messages in mb whose ModSeq is above s, as sorted,
+// disjoint ranges.
 func (m *machine) changedSince(mb *mailbox, s covey.ModSeq) []UIDRange {
 	if uids, ok := mb.changeLog.since(s); ok {
 		return uids
@@ -20,7 +20,7 @@ func (m *machine) changedSince(mb *mailbox, s covey.ModSeq) []UIDRange {
 
 // A changeLog is an in-memory cache of the latest changes to a mailbox, so that a session polling
 // every few seconds does not read the whole mailbox each time. It includes every change whose
-// ModSeq is greater than the from field. The zero value is correct for a new mailbox.
+// ModSeq is greater than changeLog.from. The zero value is correct for a new mailbox.
 type changeLog struct {
 	from    covey.ModSeq
 	changes []change
@@ -59,8 +59,8 @@ func (c *change) canExtend(s covey.ModSeq, uid covey.UID) bool {
 	return c.uids.Last+1 == uid && (c.modSeq == s || uid-c.uids.First < maxChangeRunLength)
 }
 
-// since returns a superset of the messages that changed after s, as sorted, disjoint ranges. If the
-// log does not reach back to s, ok is false.
+// since returns a superset of the messages whose ModSeq is above s, as sorted, disjoint ranges. It
+// returns false if the cache does not reach back that far.
 func (r *changeLog) since(s covey.ModSeq) (uids []UIDRange, ok bool) {
 	if s < r.from {
 		return nil, false

@@ -191,8 +191,8 @@ func sizeOf(list []seglog.Extent) (size int64) {
 	return size
 }
 
-// checkLive compares got, the recorded segment usage, with the expected usage. The caller passes
-// the usage of all bodies in want, and checkLive adds that of the pending chunks.
+// checkLive compares the recorded segment usage (got) with the expected usage (want). The caller
+// computes the expected usage of the bodies, and checkLive adds that of the pending chunks.
 func (m *machine) checkLive(want, got usage, v *violations) {
 	for _, up := range m.uploads.byID {
 		for _, e := range up.chunks {
@@ -349,7 +349,6 @@ func (r Resident) verify(state Placer, log BodyLog, segment uint64, buf []byte, 
 	return n
 }
 
-// stillIn reports whether r is still stored in the given segment.
 func (r Resident) stillIn(state Placer, segment uint64) bool {
 	found := errors.New("found")
 	err := eachResident(state, segment, func(o Resident) error {

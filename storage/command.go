@@ -65,14 +65,14 @@ type Abort struct {
 //
 // A message that was queued in another shard may arrive here after the sender's resend has been
 // stored, confirmed and forgotten. MatchConfirmed still detects the duplicate, provided that the
-// resend arrived no earlier than Time and is among the most recently confirmed deliveries.
+// resend is among the most recently confirmed deliveries and did not arrive before Deliver.Time.
 //
-// A message may also have recipients outside this shard. Outgoing lists those on remote servers.
-// Rest lists those in other shards, which are queued as if by an Enqueue. For duplicate detection,
-// all remote recipients together count as one additional mailbox.
+// A message may also have recipients outside this shard. The Outgoing field lists those on remote
+// servers. The Rest field lists those in other shards, which are queued as if by an Enqueue. For
+// duplicate detection, all remote recipients together count as one additional mailbox.
 type Deliver struct {
 	ID                covey.DeliveryID
-	Time              time.Time          // clock of the accepting node; becomes the internal date
+	Time              time.Time          // when the node accepted the message; becomes the IMAP internal date
 	Hash              [16]byte           // hash of the reverse-path and raw DATA; zero disables resend detection
 	Recipients        []Recipient        // at least one, unless Outgoing or Rest is set
 	Confirmed         []covey.DeliveryID // other deliveries whose 250 reply reached the sender; the shard forgets them
@@ -93,8 +93,8 @@ type Deliver struct {
 }
 
 // Confirm records that the senders of the given deliveries received their 250 replies, so the shard
-// can forget those deliveries. It has the same effect as Deliver.Confirmed and is used when no
-// Deliver is pending for the shard. Unknown IDs are ignored.
+// can forget those deliveries. It has the same effect as Deliver.Confirmed, and is used when there
+// is no Deliver to carry the confirmations. Unknown IDs are ignored.
 type Confirm struct {
 	IDs      []covey.DeliveryID
 	Remember bool // see Deliver.RememberConfirmed
@@ -112,7 +112,7 @@ type Append struct {
 	Account covey.AccountID
 	Mailbox string // must exist or be a default folder, otherwise NotFound
 	Time    time.Time
-	Date    time.Time // internal date
+	Date    time.Time // IMAP internal date
 	Flags   covey.Flags
 	Quota   int64  // account quota in bytes, or 0 for no limit; OverQuota if exceeded
 	Heading []byte // as in Deliver
@@ -155,7 +155,7 @@ type Copy struct {
 	Account covey.AccountID
 	Mailbox covey.MailboxID
 	UIDs    []UIDRange
-	To      string // must exist or be a default folder, otherwise NotFound
+	To      string // destination; must exist or be a default folder, otherwise NotFound
 	Time    time.Time
 	Quota   int64 // as in Append; ignored for a move
 	Move    bool
@@ -186,8 +186,8 @@ type DeleteMailbox struct {
 // Subscriptions stay with the old names. An unused default folder can be renamed, and its old name
 // then stays hidden until it is created again.
 //
-// The command fails with Denied if To is a descendant of From, with Exists if To exists, and with
-// Limit if a descendant's name would become too long.
+// The command fails with Denied if the new name is a descendant of the old one, with Exists if the
+// new name is in use, and with Limit if a descendant's name would become too long.
 type RenameMailbox struct {
 	Account  covey.AccountID
 	From, To string
@@ -231,10 +231,10 @@ const (
 	MaxRecent    = 1000 // SaveRecent.Boxes
 )
 
-// Describe adds a heading (threading data) to messages that were stored without one, and assigns
-// those messages to conversations, oldest first. It covers all body IDs through Upto. A body in
-// that range that has no heading and is not listed in Bodies never gets a heading, and each of its
-// messages starts its own conversation.
+// Describe adds threading data (a "heading") to messages that were stored without it, and assigns
+// those messages to conversations, oldest first. It covers all bodies with IDs up to the Upto
+// field. If such a body has no heading and is not listed in the command, it never gets one, and it
+// starts a new conversation.
 type Describe struct {
 	Upto   covey.BodyID // last body covered; the range may include at most MaxDescribed bodies without a heading
 	Bodies []Described
@@ -251,7 +251,8 @@ type Described struct {
 // to a nonexistent mailbox are ignored.
 type SaveRecent struct{ Boxes []RecentBox }
 
-// A RecentBox specifies that a mailbox's messages with UIDs below Recent are no longer recent.
+// A RecentBox is the \Recent state of a mailbox: messages with UIDs below the Recent field have
+// lost the flag.
 type RecentBox struct {
 	Account covey.AccountID
 	Mailbox covey.MailboxID
@@ -276,7 +277,7 @@ type Placed struct {
 	UIDValidity uint32
 	Source      covey.UID // Copy: the UID in the source mailbox
 	UID         covey.UID
-	Repeat      bool   // the message was a resend and was already stored
+	Repeat      bool   // the message is a resend and had already been stored
 	Outgoing    uint64 // number of the outbound message, if Mailbox is 0
 }
 

@@ -26,7 +26,7 @@ type Compactor struct {
 	cfg     CompactorConfig
 	metrics *CompactorMetrics
 	shards  map[covey.ShardID]Placer // refreshed by each call to the live method
-	corrupt map[uint64]Usage         // segments with corrupt bodies, and each one's usage when the corruption was found
+	corrupt map[uint64]Usage         // segments with corrupt bodies, mapped to their usage when the corruption was found
 }
 
 // A CompactorConfig configures a Compactor. Log, Shards and Checkpoint are required.
@@ -39,32 +39,32 @@ type CompactorConfig struct {
 	Shards func() map[covey.ShardID]Placer
 
 	// Damaged is called for each body that could not be copied because it is corrupt; see Repair.
-	// It must not block. If nil, corruption is only logged.
+	// It must not block. If it is nil, corruption is only logged.
 	Damaged func(covey.ShardID, covey.BodyID)
 
 	// Checkpoint makes a Raft group's state durable and reports the checkpoint to Log. It may be
 	// called for any group in Log.
 	Checkpoint func(context.Context, covey.ShardID) error
 
-	// ProposeNoop commits a no-op command in a group. A checkpoint covers only commands, so an
+	// ProposeNoop commits a no-op command in a Raft group. A checkpoint covers only commands, so an
 	// election or membership entry in an idle group keeps its segment in use until the next
-	// command. ProposeNoop is called concurrently for different groups. If nil, such segments are
-	// kept.
+	// command. ProposeNoop is called concurrently for different groups. If it is nil, such segments
+	// are kept.
 	ProposeNoop func(context.Context, covey.ShardID) error
 
 	// Space returns the free bytes on the log's disk and whether the disk is full or nearly full.
 	// If nil, space is assumed to be plentiful.
 	Space func() (free int64, short bool)
 
-	// NeedSpace reports how many free bytes the next pass needs. The value is 0 unless the current
-	// pass has enough disk space for only some of its segments. NeedSpace may be nil.
+	// NeedSpace is called with the number of free bytes that the next pass needs. That number is 0
+	// unless the current pass has disk space for only some of its segments. NeedSpace may be nil.
 	NeedSpace func(bytes int64)
 
 	// Tick triggers a pass. Only Run requires it.
 	Tick <-chan time.Time
 
-	// PassBytes limits the bytes copied in one pass, although the current segment is always
-	// finished. The default is 256 MiB.
+	// PassBytes limits the bytes copied in one pass. A segment that has been started is always
+	// finished, even if that exceeds the limit. The default is 256 MiB.
 	PassBytes int64
 
 	Metrics *CompactorMetrics // optional
@@ -205,7 +205,7 @@ func (c *Compactor) proposeNoops(ctx context.Context, list []candidate) {
 
 // selectFitting returns the segments whose live bodies together fit in the free disk space. Copying
 // only part of a segment would free nothing and would use up the space needed to delete mail. If
-// only some segments fit, need is the free space required by the largest one that does not.
+// only some segments fit, it also returns the free space required by the largest one that does not.
 func (c *Compactor) selectFitting(list []candidate) (fit []candidate, need int64) {
 	free, short := c.cfg.Space()
 	if !short {
@@ -266,7 +266,7 @@ func (c *Compactor) candidates() ([]candidate, error) {
 }
 
 // knownCorrupt reports whether a segment has corrupt bodies and its usage has not changed since
-// they were found. If it has changed, the bodies may have been repaired, so a retry is worthwhile.
+// they were found. A change in usage may mean that they were repaired, so a retry is worthwhile.
 func (c *Compactor) knownCorrupt(s candidate) bool {
 	previous, found := c.corrupt[s.Number]
 	return found && previous == s.live
@@ -412,8 +412,8 @@ func (c *Compactor) checkpoint(ctx context.Context, groups []covey.ShardID) erro
 
 // remove removes the segments that are no longer referenced. It looks for references both before
 // and after a checkpoint. The first check ensures that the checkpointed state has no references,
-// and the second that no command has added one since. A command that is applied even later is not
-// covered by the checkpoint, so the log itself refuses to remove that command's segment.
+// and the second that no command has added one since. A command applied after the second check is
+// not covered by the checkpoint, so the log itself refuses to remove that command's segment.
 func (c *Compactor) remove(ctx context.Context, list []candidate) error {
 	list, err := c.dead(list)
 	if err != nil || len(list) == 0 {

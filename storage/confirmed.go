@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// maxConfirmedPlacements limits the number of remembered placements. If this shard receives
-	// more messages than that while it is unreachable from another shard, a message queued in the
-	// other shard may be delivered twice.
+	// maxConfirmedPlacements limits the size of confirmedPlacements. If this shard receives more
+	// messages than that while another shard cannot reach it, a message queued in the other shard
+	// may be delivered twice.
 	maxConfirmedPlacements = 1 << 15
 
 	// maxClockSkew is the tolerated clock difference, in seconds, between nodes that accept mail. A
@@ -69,7 +69,7 @@ func (h *confirmedPlacements) add(p confirmedPlacement) {
 	h.next = (h.next + 1) % maxConfirmedPlacements
 }
 
-// has reports whether the list contains the placement with a time no earlier than since.
+// has reports whether the list contains the placement with the given time or a later one.
 func (h *confirmedPlacements) has(at placement, since int64) bool {
 	key := at.key()
 	for _, p := range h.entries {
@@ -88,7 +88,7 @@ func (h *confirmedPlacements) at(n uint64) confirmedPlacement {
 	return h.entries[(uint64(h.next)+n-h.first())%uint64(len(h.entries))]
 }
 
-// appendFrom encodes the key and time of each entry, starting at sequence number from.
+// appendFrom encodes the key and time of each entry, starting at the given sequence number.
 func (h *confirmedPlacements) appendFrom(b []byte, from uint64) []byte {
 	for n := max(from, h.first()); n < h.total; n++ {
 		p := h.at(n)

@@ -15,7 +15,7 @@ type threadingMeta struct {
 }
 
 // references lists the message IDs that determine a message's conversation, in order of precedence.
-// It is nil if the heading is unknown.
+// It is nil if the message's heading (threading data) is unknown.
 type references []message.Key
 
 // readReferences returns the references in an encoded heading: the IDs of the message's ancestors,
@@ -111,14 +111,14 @@ func (m *machine) describe(c *Describe) error {
 	return nil
 }
 
-// describeMessages assigns a conversation to each message that uses body. All copies within one
-// account get the same conversation.
+// describeMessages assigns a conversation to each message that uses the given body. All copies
+// within one account get the same conversation.
 func (m *machine) describeMessages(body covey.BodyID, refs references) {
 	conversations := map[covey.AccountID]uint64{}
 	for _, at := range m.t.unthreaded(body) {
 		mb := m.t.mailbox(at.Mailbox)
 		if mb == nil {
-			return // a table error, or a broken invariant that Check will report
+			return // a database error, or a broken invariant that Check will report
 		}
 		if conversations[mb.Account] == 0 {
 			conversations[mb.Account] = m.assignConversation(mb.Account, refs)

@@ -6,8 +6,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// maxPrefix is the maximum size of Recipient.Prefix, in bytes.
-const maxPrefix = 1024
+const maxPrefix = 1024 // bytes in Recipient.Prefix
 
 // MaxUndecided is the maximum length of Result.Undecided.
 const MaxUndecided = 64
@@ -44,8 +43,8 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 	}
 	m.confirm(c.Confirmed, c.RememberConfirmed)
 	if c.Body.Chunks > 0 {
-		// The upload is no longer needed, whether or not the body is stored. The body takes over
-		// the upload's extents before any reader can observe the change.
+		// The upload is no longer needed, whether or not the body is stored. A stored body takes
+		// over the upload's extents before any reader can see that the upload is gone.
 		defer m.dropUpload(c.Body.Upload)
 	}
 	m.advanceClock(c.Time)

@@ -5,8 +5,8 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// encodeFiled encodes the filter results, followed by the ordinary encoding of the rest of the
-// Deliver. Nesting lets any future form of Deliver carry filter results too.
+// encodeFiled encodes the filter results, followed by the Deliver's other fields as a nested
+// command. Because of this nesting, any future form of Deliver can carry filter results too.
 func (c Deliver) encodeFiled(b []byte) []byte {
 	b = wire.AppendUint(b, uint64(len(c.Filed)))
 	for _, f := range c.Filed {

@@ -26,7 +26,7 @@ func (r decoder) commandV4(typ byte) Command {
 	return nil
 }
 
-// appendHeading appends heading unless it is empty. A command with a heading requires version 4.
+// appendHeading appends threading data, if there is any. It requires version 4 of the format.
 func appendHeading(b, heading []byte) []byte {
 	if len(heading) == 0 {
 		return b

@@ -1,14 +1,15 @@
 package storage
 
 // CreatesRecords reports whether an encoded command can create records and does not have
-// LimitPerKind set yet. ChangeRecords can create records, as can a Deliver with a Draft or Filed.
+// LimitPerKind set yet. These commands are ChangeRecords, and Deliver with a draft or filter
+// results.
 func CreatesRecords(command []byte) bool {
 	return len(command) > 0 && version5 <= command[0] && command[0] <= version7
 }
 
 // WithLimitPerKind returns a copy of an encoded command with LimitPerKind set. CreatesRecords must
-// be true for the command. The result has version 8: a two-byte prefix followed by the original
-// command.
+// be true for the command. The result is in version 8 of the command format, which consists of a
+// two-byte prefix followed by the original command.
 func WithLimitPerKind(command []byte) []byte {
 	return append([]byte{version8, typeLimitPerKind}, command...)
 }

@@ -148,7 +148,6 @@ func (r decoder) selections() []Selection {
 	return list
 }
 
-// appendOptionalTime appends t, encoding the zero Time as 0.
 func appendOptionalTime(b []byte, t time.Time) []byte { return wire.AppendInt(b, seconds(t)) }
 
 func (r decoder) optionalTime() time.Time { return fromSeconds(r.Int()) }

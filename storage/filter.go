@@ -81,7 +81,6 @@ func (f *filteredSet) set(id covey.AccountID, has bool) {
 	}
 }
 
-// updateFiltered updates m.filtered from an account's records.
 func (m *machine) updateFiltered(id covey.AccountID) {
 	m.filtered.set(id, len(m.t.records(recordID{id, FilterRecord, ""}, m.meta.clock, 1)) > 0)
 }
@@ -103,8 +102,8 @@ func (s *shard) Owed(account covey.AccountID, key string, limit int) ([]Owed, er
 	return list, err
 }
 
-// DeliversTo reports whether b encodes a Deliver that has no filter results yet and has a recipient
-// account for which match returns true. It decodes as little of b as possible.
+// DeliversTo reports whether b encodes a Deliver that has no filter results yet, and the match
+// function accepts any of its recipient accounts. It decodes as little of b as possible.
 func DeliversTo(b []byte, match func(covey.AccountID) bool) bool {
 	r := decoder{wire.NewReader(b)}
 	version, typ := r.Byte(), r.Byte()

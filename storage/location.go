@@ -15,13 +15,13 @@ type Placer interface {
 	// segments are omitted. The caller owns the map.
 	Live() (map[uint64]Usage, error)
 
-	// Residents returns up to limit bodies and pending chunks that have data in a segment, in a
-	// stable order. Pass the zero Resident as after for the first page, and then the last result.
+	// Residents returns a page of the bodies and pending chunks that have data in a segment, in a
+	// stable order. Pass the zero Resident for the first page, and then the last result so far.
 	Residents(segment uint64, after Resident, limit int) ([]Resident, error)
 
-	// Move updates the locations of bodies and chunks. It skips any that were deleted or are no
-	// longer at Resident.Extents. The change is durable once a later Checkpoint has returned. Until
-	// then, a crash may restore either location.
+	// Move updates the locations of bodies and chunks. It skips any that have been deleted or moved
+	// since Resident.Extents was read. The change is durable once a later Checkpoint has returned.
+	// Until then, either location may be in effect after a crash.
 	Move([]Move) error
 }
 
@@ -46,8 +46,8 @@ func (u usage) count(e seglog.Extent, sign int64) {
 	u[e.Segment] = n
 }
 
-// A Resident is a body or a pending chunk stored in the log. A chunk is pending until a message
-// refers to it.
+// A Resident is a body or a pending chunk that resides in the log. A chunk is pending until a
+// message refers to it.
 type Resident struct {
 	Body    covey.BodyID // 0 for a chunk
 	Upload  covey.DeliveryID

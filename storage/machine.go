@@ -27,7 +27,7 @@ type machine struct {
 	queue       queue
 	outgoing    outgoingTotal
 	uidIndexes  uidIndexes
-	scannedUpto covey.BodyID // cache for undescribed: no body up to this ID still needs a heading
+	scannedUpto covey.BodyID // cache for machine.undescribed: no body up to this ID still needs a heading
 	hashes      runhash.History
 	installed   []byte // meta argument of the last Install; not replicated
 	filtered    *filteredSet
@@ -270,8 +270,8 @@ func (m *machine) put(mb *mailbox, msg *Message) covey.UID {
 	return msg.UID
 }
 
-// remove removes a message from mb. The caller is responsible for its body reference and
-// conversation.
+// remove removes a message from mb. The caller must release or reuse the message's body reference,
+// and update the conversation index.
 func (m *machine) remove(mb *mailbox, msg *Message) {
 	m.count(mb, msg, -1)
 	m.t.dropMessage(mb.ID, msg)
@@ -292,7 +292,7 @@ func (m *machine) discard(mb *mailbox, msg *Message) {
 func (m *machine) count(mb *mailbox, msg *Message, sign int) {
 	a := m.t.account(mb.Account)
 	if a == nil {
-		return // a table error, or a broken invariant that Check will report
+		return // a database error, or a broken invariant that Check will report
 	}
 	size := int64(sign) * msg.Size
 	mb.Messages += uint32(sign)
@@ -312,7 +312,7 @@ func (m *machine) countFlags(mb *mailbox, f covey.SystemFlags, sign int) {
 	}
 }
 
-// checkQuota returns an error if adding size bytes would put the account over quota.
+// checkQuota returns an error if adding the given number of bytes would put the account over quota.
 func (m *machine) checkQuota(id covey.AccountID, size, quota int64) error {
 	var used int64
 	if a := m.t.account(id); a != nil {

@@ -11,7 +11,7 @@ import (
 // to it regardless of this limit.
 const MaxSubscriptions = 10000
 
-// public returns a copy of the row for readers.
+// public returns a copy of the mailbox's exported fields, for readers.
 func (mb *mailbox) public() Mailbox {
 	p := mb.Mailbox
 	p.Keywords = slices.Clone(p.Keywords)
@@ -64,9 +64,9 @@ func (a *account) hide(name string) {
 	}
 }
 
-// unhideAndSubscribe unhides a default folder that has just been created, and subscribes to it. An unused default
-// folder is reported as subscribed, so without a real subscription it would now disappear from
-// clients that list only subscribed folders.
+// unhideAndSubscribe unhides a default folder that has just been created, and subscribes to it.
+// Until now the folder was reported as subscribed because it was unused. Without a real
+// subscription, it would disappear from clients that list only subscribed folders.
 func (m *machine) unhideAndSubscribe(a *account, name string) {
 	a.hidden = slices.DeleteFunc(a.hidden, func(h string) bool { return h == name })
 	if len(a.hidden) == 0 {
@@ -75,7 +75,7 @@ func (m *machine) unhideAndSubscribe(a *account, name string) {
 	m.t.subscribe(a.id, name)
 }
 
-// countMissing returns the number of rows that createWithParents would add for name.
+// countMissing returns the number of mailboxes that createWithParents would create.
 func (m *machine) countMissing(a covey.AccountID, name string) int {
 	n := 0
 	for level := range parents(name) {
@@ -243,7 +243,7 @@ func (m *machine) renameTree(id covey.AccountID, from, to string) {
 	}
 	a := m.t.account(id)
 	if a == nil {
-		return // a table error, or a broken invariant that Check will report
+		return // a database error, or a broken invariant that Check will report
 	}
 	a.hide(from)
 	if use, ok := defaultFolder(to); ok && !mb.NoSelect {

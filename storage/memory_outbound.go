@@ -116,7 +116,8 @@ func (t *memory) unreported(after recipientKey, limit int) []recipientKey {
 	return t.recipientsAfter(after, limit, func(rcpt *OutgoingRecipient) bool { return rcpt.State.unreported() })
 }
 
-// recipientsAfter returns the sorted keys of the recipients that match fn, starting after a key.
+// recipientsAfter returns the sorted keys of the recipients that match fn, starting after the given
+// key.
 func (t *memory) recipientsAfter(after recipientKey, limit int, fn func(*OutgoingRecipient) bool) []recipientKey {
 	var list []recipientKey
 	for key, rcpt := range t.eachRecipient() {

@@ -23,7 +23,7 @@ const (
 )
 
 // An Outgoing is the part of a Deliver that concerns remote recipients. The shard keeps the message
-// in its outbound queue until every recipient has been delivered or has failed permanently. The
+// in its outbound queue until delivery to every recipient has succeeded or failed permanently. The
 // message's number is the log index of the Deliver.
 type Outgoing struct {
 	Envelope
@@ -61,8 +61,9 @@ type Addressee struct {
 	Original string // decoded ORCPT with its type, as in rfc822;user@example.org; may be empty (RFC 3461 section 4.2)
 }
 
-// Notify specifies the events for which the sender wants a DSN (NOTIFY, RFC 3461 section 4.1). Zero
-// means unspecified, in which case failures and delays are reported. The values are persisted.
+// Notify specifies the events for which the sender wants a delivery status notification, or DSN
+// (NOTIFY, RFC 3461 section 4.1). If it is zero, failures and delays are reported. The values are
+// persisted.
 type Notify uint8
 
 const (
@@ -81,7 +82,7 @@ const (
 	Delivered                       // the remote server accepted the message
 	Done                            // failed permanently; the bounce was sent or is not needed
 	Failed                          // failed permanently; the bounce has not been sent yet
-	Relayed                         // the remote server accepted the message; the DSN has not been sent yet
+	Relayed                         // accepted by a server without DSN support; the success DSN has not been sent yet
 )
 
 // An OutgoingMessage is a message in the shard's outbound queue.
@@ -107,7 +108,7 @@ type OutgoingRecipient struct {
 	Node   covey.NodeID // if Trying: the node making the attempt
 	Begun  time.Time    // if Trying: start of the attempt, by that node's clock
 	Reply  string       // last reply from the remote server, or another reason for the state
-	Told   time.Time    // time of the last delay notification; zero if none was sent
+	Told   time.Time    // when the sender was last notified of a delay; zero if never
 }
 
 // A Selection identifies some recipients of an outbound message by number.
@@ -116,25 +117,25 @@ type Selection struct {
 	Recipients []uint32
 }
 
-// A Report identifies the recipients covered by the DSN in a Deliver. The same command marks them
+// A Report lists the recipients that a DSN reports on. The Deliver that stores the DSN marks them
 // as reported. If all of them have already been reported, possibly by another node, the Deliver
 // fails with covey.Conflict.
 type Report struct {
 	Selection
 
-	// Delayed is zero in a report on Failed or Relayed recipients. A nonzero value makes the report
-	// a delay notification, which applies to the Waiting or Trying recipients that have had no
-	// delay notification since that time. To send only one delay notification per recipient, set
-	// Delayed to the time at which the message was queued.
+	// Delayed is zero in a report on Failed or Relayed recipients. A nonzero time makes the report
+	// a delay notification. It covers the Waiting or Trying recipients whose delay has not been
+	// reported since that time. To report each recipient's delay only once, use the time at which
+	// the message was queued.
 	Delayed time.Time
 }
 
 // Attempt records that a node is starting delivery to the selected recipients. Result.Outgoing
-// lists the recipients that the node may send to, which excludes those that are not Waiting, are
-// held, or are not due yet. Attempt is idempotent.
+// lists the recipients that the node may send to: those that are in state Waiting, are due, and are
+// not on hold. Attempt is idempotent.
 //
-// Node and Time together identify the attempt, so a node must not start two attempts for the same
-// recipient within one second.
+// The Node and Time fields together identify the attempt, so a node must not start two attempts for
+// the same recipient within one second.
 type Attempt struct {
 	Node     covey.NodeID
 	Time     time.Time   // by the node's clock
@@ -174,7 +175,7 @@ const (
 // recipients that changed. It fails with NotFound if the message or any selected recipient does not
 // exist.
 type ChangeOutgoing struct {
-	Selection // an empty recipient list selects all
+	Selection // an empty recipient list selects all recipients
 	Change    OutgoingChange
 	Time      time.Time
 	Reason    string // for GiveUp, replaces OutgoingRecipient.Reply unless empty
@@ -193,8 +194,8 @@ const (
 
 // Withdraw cancels an outbound message and moves it to a mailbox of the submitting account. It
 // returns the same Result as an Append but ignores the quota. Local recipients, in this shard or
-// others, keep their copies. If the sender's own copy (see Draft) is still where it was filed when
-// the message was scheduled, Withdraw moves that copy instead.
+// others, keep their copies. If the sender's own copy (see Draft) has not been moved since the
+// message was scheduled, Withdraw moves that copy to the mailbox instead of storing a second one.
 //
 // Withdraw fails with Denied if delivery has started. It fails with NotFound if the message no
 // longer exists or belongs to another account, or if the mailbox does not exist.
@@ -223,9 +224,9 @@ type OutgoingReader interface {
 	// Outgoing returns a message with all its recipients.
 	Outgoing(number uint64) (OutgoingMessage, error)
 
-	// OutgoingAfter returns the messages with numbers greater than after, in ascending order and
-	// with all their recipients. It stops adding messages once the result has at least limit
-	// recipients.
+	// OutgoingAfter returns the messages that follow the given message number, in ascending order
+	// and with all their recipients. The limit counts recipients, not messages, and the last
+	// message may exceed it.
 	OutgoingAfter(after uint64, limit int) ([]OutgoingMessage, error)
 
 	// Destinations returns up to limit domains in alphabetical order, starting after the given one.
@@ -237,16 +238,16 @@ type OutgoingReader interface {
 	// Messages are ordered by their first matching recipient.
 	DueOutgoing(domain string, at time.Time, limit int) ([]OutgoingMessage, error)
 
-	// OpenAttempts returns the recipients for which a node has an attempt in progress. The after
-	// and limit arguments work as in OutgoingAfter.
+	// OpenAttempts returns the recipients for which a node has an attempt in progress. Paging works
+	// as in OutgoingAfter.
 	OpenAttempts(node covey.NodeID, after uint64, limit int) ([]OutgoingMessage, error)
 
-	// UnreportedOutgoing returns the recipients that still need a DSN (Failed or Relayed). The
-	// after and limit arguments work as in OutgoingAfter.
+	// UnreportedOutgoing returns the recipients that still need a DSN (Failed or Relayed). Paging
+	// works as in OutgoingAfter.
 	UnreportedOutgoing(after uint64, limit int) ([]OutgoingMessage, error)
 
-	// Letters returns up to limit of an account's scheduled messages (those submitted with a Draft)
-	// with numbers greater than after, in ascending order and with all their recipients. It
+	// Letters returns a page of an account's scheduled messages (those submitted with a Draft),
+	// starting after the given message number, in ascending order and with all their recipients. It
 	// includes messages that are already due.
 	Letters(account covey.AccountID, after uint64, limit int) ([]Letter, error)
 

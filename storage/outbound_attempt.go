@@ -60,8 +60,8 @@ func (m *machine) changeRecipients(s Selection, fn func(*OutgoingMessage, *Outgo
 	return changed
 }
 
-// dropOutgoing deletes the rows of a message. The caller must already have subtracted its
-// recipients from the pending count, and must release its reference to the body.
+// dropOutgoing deletes the rows of a message. The caller must already have subtracted the message's
+// recipients from m.outgoing.waiting, and must release the message's reference to its body.
 func (m *machine) dropOutgoing(msg *OutgoingMessage) {
 	m.outgoing.messages--
 	m.outgoing.recipients -= m.t.dropOutgoing(msg.Number)
@@ -107,7 +107,7 @@ func (m *machine) attempt(c *Attempt, r *Result) error {
 	return nil
 }
 
-// triedBy reports whether the attempt in progress was started by node at the given time.
+// triedBy reports whether the given node started the current attempt at the given time.
 func (rcpt *OutgoingRecipient) triedBy(node covey.NodeID, begun time.Time) bool {
 	return rcpt.State == Trying && rcpt.Node == node && seconds(rcpt.Begun) == seconds(begun)
 }
@@ -211,7 +211,6 @@ func (m *machine) changeOutgoing(c *ChangeOutgoing, r *Result) error {
 	return nil
 }
 
-// apply applies an operator's change to a recipient and reports whether the recipient changed.
 func (c *ChangeOutgoing) apply(msg *OutgoingMessage, rcpt *OutgoingRecipient) bool {
 	switch c.Change {
 	case Hold, Release:

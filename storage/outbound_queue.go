@@ -9,8 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// An outgoingTotal holds the totals of a shard's outbound queue. Nothing else about the queue is
-// kept in memory.
+// An outgoingTotal holds the totals of a shard's outbound queue. The queue itself is not cached.
 type outgoingTotal struct {
 	messages   int
 	recipients int
@@ -179,7 +178,7 @@ func (m *machine) queueOutbound(c *Deliver) Placed {
 	return Placed{Outgoing: msg.Number}
 }
 
-// remotePlacement returns the placement under which resends to the remote recipients are detected.
+// remotePlacement returns the key that is used to detect a resend to the remote recipients.
 func (c *Deliver) remotePlacement() placement {
 	list := make([]string, len(c.Outgoing.Recipients))
 	for i, a := range c.Outgoing.Recipients {
@@ -199,9 +198,9 @@ func hashAddresses(list []string) uint64 {
 	return d.Sum64()
 }
 
-// remotePlacement combines a message's hash with to, the hash of its remote recipients. A client
-// may split a long recipient list into batches and send the same message to each batch, so a
-// message is a resend only if its recipients match too.
+// remotePlacement combines a message's hash with the hash of its remote recipients. A client may
+// split a long recipient list into batches and send the same message to each batch, so a message is
+// a resend only if its recipients match too.
 func remotePlacement(hash [16]byte, to uint64) placement {
 	binary.LittleEndian.PutUint64(hash[:], binary.LittleEndian.Uint64(hash[:])^to)
 	return placement{hash: hash}

@@ -68,8 +68,8 @@ func (s *shard) UnreportedOutgoing(after uint64, limit int) ([]OutgoingMessage, 
 	return s.outgoingWith(after, limit, func(after recipientKey, limit int) []recipientKey { return s.m.t.unreported(after, limit) })
 }
 
-// outgoingWith returns the recipients selected by find in messages with numbers greater than after.
-// It fetches MaxAddressees extra keys so that the last message is complete.
+// outgoingWith returns the recipients that the find function selects, starting after the given
+// message number. It fetches MaxAddressees extra keys so that the last message is complete.
 func (s *shard) outgoingWith(after uint64, limit int, find func(recipientKey, int) []recipientKey) ([]OutgoingMessage, error) {
 	var list []OutgoingMessage
 	err := s.read(func() error {
@@ -99,7 +99,7 @@ func (m *machine) groupByMessage(keys []recipientKey) []OutgoingMessage {
 		if !ok {
 			msg := m.t.outgoing(key.message())
 			if msg == nil || rcpt == nil {
-				return nil // a table error, or a broken invariant that Check will report
+				return nil // a database error, or a broken invariant that Check will report
 			}
 			i = len(list)
 			at[key.message()], list = i, append(list, *msg)

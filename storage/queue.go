@@ -29,7 +29,7 @@ type Enqueue struct {
 	Rest   []Rest // at least one
 }
 
-// A Rest is one of the remaining recipients of a message: one whose shard has not stored it yet.
+// A Rest is a remaining recipient of a message: a recipient whose shard has not stored it yet.
 type Rest struct {
 	Shard   covey.ShardID
 	Account covey.AccountID

@@ -16,8 +16,8 @@ func appendUID(list []UIDRange, uid covey.UID) []UIDRange {
 	return append(list, UIDRange{uid, uid})
 }
 
-// normalize clips the ranges in list to 1..last and returns them sorted and disjoint. Reversed
-// ranges are treated as empty. It does not modify list.
+// normalize clips UID ranges to 1..last and returns them sorted and disjoint. Reversed ranges are
+// treated as empty. It does not modify its argument.
 func normalize(list []UIDRange, last covey.UID) []UIDRange {
 	var out []UIDRange
 	for _, r := range list {
@@ -44,7 +44,7 @@ func mergeSorted(list []UIDRange) []UIDRange {
 	return list[:n]
 }
 
-// complement returns the UIDs from 1 to last that are not in list, which must be sorted and
+// complement returns the UIDs in 1..last that are not in the given ranges, which must be sorted and
 // disjoint.
 func complement(list []UIDRange, last covey.UID) []UIDRange {
 	var out []UIDRange
@@ -61,8 +61,9 @@ func complement(list []UIDRange, last covey.UID) []UIDRange {
 	return out
 }
 
-// Subtract returns the UIDs that are in runs but not in removed. Each range in removed must be
-// contained in one range of runs. Both lists must be sorted and disjoint, and neither is modified.
+// Subtract returns the UIDs that are in the first list but not in the second. Each range in the
+// second must lie within one range of the first. Both must be sorted and disjoint. Neither is
+// modified.
 func Subtract(runs, removed []UIDRange) []UIDRange {
 	out := make([]UIDRange, 0, len(runs)+len(removed))
 	for _, r := range runs {
@@ -105,8 +106,8 @@ func countUIDs(list []UIDRange) int {
 	return n
 }
 
-// Take splits runs after the first n UIDs. If there are fewer, head contains them all. It does not
-// modify runs.
+// Take splits a list of ranges into the first n UIDs (head) and the rest (tail). If there are fewer
+// than n, head contains them all. It does not modify its argument.
 func Take(runs []UIDRange, n uint32) (head, tail []UIDRange) {
 	var have uint32
 	for i, r := range runs {

@@ -11,14 +11,14 @@ import (
 
 // Limits on an account's records. A command that exceeds one fails.
 const (
-	MaxRecords            = 2000     // unexpired records per kind, or in total without LimitPerKind
+	MaxRecords            = 2000     // unexpired records of each kind; of all kinds together if LimitPerKind is not set
 	maxSharedReplyRecords = 1500     // without LimitPerKind: no vacation reply record is added once the account has this many records
 	MaxRecordKey          = 400      // bytes
 	MaxRecordValue        = 16 << 10 // bytes
 	maxRecordChanges      = 100      // per command
 )
 
-// maxExpiredPerCommand is the number of expired records that one command deletes.
+// maxExpiredPerCommand is the maximum number of expired records that one command deletes.
 const maxExpiredPerCommand = 100
 
 // A Record is a key-value item of account data other than mail, such as a browser session. The
@@ -112,23 +112,23 @@ type Owed struct {
 
 // recordTables is the part of tables that stores records. The caller owns all returned values.
 type recordTables interface {
-	// record returns a record, or nil if it does not exist. records returns the records of one kind
-	// after the given key. countRecords counts an account's records of one kind, or of all kinds if
-	// kind is 0. All three ignore records that are expired at time now.
+	// The record method returns one record, or nil if it does not exist. The records method returns
+	// those of one kind that follow the given key. countRecords counts an account's records of one
+	// kind, or of all kinds if kind is 0. All three ignore records that have expired by the given
+	// time.
 	record(id recordID, now int64) *Record
 	records(after recordID, now int64, limit int) []Record
 	countRecords(account covey.AccountID, kind RecordKind, now int64) int
 
-	// owed implements Reader.Owed.
 	owed(after recordID, now int64, limit int) []Owed
 
 	putRecord(covey.AccountID, *Record)
 	dropRecord(recordID)
 	dropRecords(account covey.AccountID, kind RecordKind) // kind 0 means all kinds
 
-	// expireRecords deletes up to limit records that are expired at time now, ordered by expiry
-	// time, account, kind and key. The order must be the same on all replicas, because the next
-	// command may carry an earlier time and would then see the records that were not deleted.
+	// expireRecords deletes a limited number of expired records, in order of expiry time, account,
+	// kind and key. The order must be the same on all replicas, because the next command may carry
+	// an earlier time and would then see the records that were not deleted.
 	expireRecords(now int64, limit int)
 }
 
@@ -139,7 +139,7 @@ type recordID struct {
 	key     string
 }
 
-// expired reports whether the record is expired at time now, in Unix seconds.
+// expired reports whether the record has expired by the given time, in Unix seconds.
 func (r *Record) expired(now int64) bool { return !r.Expires.IsZero() && r.Expires.Unix() <= now }
 
 func (m *machine) changeRecords(c *ChangeRecords) error {
@@ -177,8 +177,8 @@ const maxClockLead = 24 * 60 * 60
 
 // expiryTime returns the time against which a command checks record expiry. This is normally the
 // shard's clock, for compatibility with earlier releases that may apply the same command. However,
-// the shard's clock never goes back, so a node whose clock was once years ahead would make every
-// new session expire immediately. In that case expiryTime returns the command's own time.
+// that clock never goes back. If a misconfigured node once advanced it by years, every new session
+// would expire immediately, so in that case expiryTime returns the command's own time.
 func (m *machine) expiryTime(t time.Time) int64 {
 	now := min(t.Unix(), maxClock)
 	if m.meta.clock > now+maxClockLead {

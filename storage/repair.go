@@ -10,7 +10,7 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// maxLookups limits how often a body is looked up again because compaction has moved it.
+// maxLookups limits the attempts to locate a body that compaction keeps moving.
 const maxLookups = 4
 
 // A BodyError identifies a corrupt body. CheckBodies returns it wrapped in an error of kind
@@ -70,9 +70,9 @@ type Repair struct {
 	Fetch func(context.Context, Part) ([]byte, error)
 }
 
-// Body reads a body, replaces the parts that are unreadable or fail their checksums, and returns
-// the number replaced. It returns NotFound if the body no longer exists, and Corrupt if a fetched
-// part is corrupt too. It may run concurrently with all other operations.
+// Body repairs a body. It replaces the parts that are unreadable or fail their checksums, and
+// returns the number replaced. It returns NotFound if the body no longer exists, and Corrupt if a
+// fetched part is corrupt too. It may run concurrently with all other operations.
 //
 // On success, the new parts have been synced to the log. The shard's reference to them becomes
 // durable at its next checkpoint.

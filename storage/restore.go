@@ -10,8 +10,8 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A restore receives bodies in pieces of one extent each. It buffers up to stageBytes bytes or
-// stagePieces pieces before writing to the log, and commits every stageCommit pieces.
+// A restore receives bodies in pieces of one extent each. It writes them to the log once it has
+// buffered stageBytes or stagePieces, and commits whenever stageCommit pieces have been written.
 const (
 	stageBytes  = 1 << 20
 	stagePieces = 1024
@@ -20,7 +20,7 @@ const (
 
 // A restorer receives a snapshot of a shard without touching the current state. It writes the
 // database under a temporary name (the staged database) and appends the bodies to the log. A
-// seglog.Hold keeps compaction from removing them until the staged database is installed.
+// seglog.Hold keeps compaction from removing the bodies until the staged database is installed.
 type restorer struct {
 	*snapshot.BaseRestorer
 	shard *shard
@@ -244,7 +244,7 @@ func (s *shard) Install(in snapshot.Restorer, meta []byte) error {
 	return err
 }
 
-// storeInstallMeta stores meta in the "installed" table of the staged database.
+// storeInstallMeta stores Install's metadata in the "installed" table of the staged database.
 func (r *restorer) storeInstallMeta(meta []byte) error {
 	cfg := r.shard.cfg
 	cfg.Path = r.db.Name()
@@ -257,8 +257,7 @@ func (r *restorer) storeInstallMeta(meta []byte) error {
 	return r.closeStaged(d)
 }
 
-// replace replaces the shard's database with the staged one. Readers block during the switch and
-// then see the new state.
+// replace switches the shard to the staged database. Readers block during the switch.
 func (s *shard) replace() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

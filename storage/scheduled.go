@@ -29,12 +29,12 @@ type Letter struct {
 }
 
 // minScheduleDelay is the shortest delay at which a message counts as scheduled by the user. A
-// message with a shorter delay was sent normally and is waiting only for the Undo period to end.
+// message with a shorter delay was sent normally, and is held only so that sending can be undone.
 const minScheduleDelay = 2 * time.Minute
 
 // Recalled reports whether the sender canceled a scheduled message by deleting their own copy in a
-// mail client. A message that is waiting only for the Undo period is never canceled this way,
-// because some users do not keep copies of sent mail.
+// mail client. A message that is held only for "Undo send" is never canceled this way, because some
+// users do not keep copies of sent mail.
 func (l *Letter) Recalled() bool {
 	return l.Copy == Located{} && l.NotBefore.Sub(l.Time) >= minScheduleDelay && !l.Begun()
 }
@@ -91,7 +91,6 @@ func (m *machine) message(mb *mailbox, uid covey.UID) *Message {
 	return nil
 }
 
-// applyDraftMove performs a validated move.
 func (m *machine) applyDraftMove(move *draftMove, r *Result) {
 	m.remove(move.from, &move.msg)
 	m.nextModSeq(move.from)
@@ -127,7 +126,7 @@ func (m *machine) fileDraft(o *Outgoing, p Placed) {
 	}
 	move, err := m.planDraftMove(o.Account, Located{o.Draft.Mailbox, o.Draft.UID}, o.Draft.To, o.Draft.Flags)
 	if err != nil {
-		return // only after a table error: checkDraft has validated the move
+		return // only after a database error: checkDraft has validated the move
 	}
 	var r Result
 	if m.applyDraftMove(move, &r); !p.Repeat {
@@ -166,10 +165,10 @@ func (m *machine) planDraftRestore(msg *OutgoingMessage, to string, f covey.Flag
 // maxCopySearch limits how many messages of a conversation are searched for a moved copy.
 const maxCopySearch = 200
 
-// locateCopy returns the current location of a scheduled message's copy, which was originally
-// stored at origin. It returns zero if the copy was deleted or is a draft again. A moved copy is
-// found by its Message-ID. If the search is inconclusive, locateCopy returns origin, because
-// sending a canceled message is less harmful than silently dropping one.
+// locateCopy returns the current location of the sender's copy of a scheduled message, given its
+// original location. It returns zero if the copy was deleted or is a draft again. A moved copy is
+// found by its Message-ID. If the search is inconclusive, locateCopy returns the original location,
+// because sending a canceled message is less harmful than silently dropping a wanted one.
 func (m *machine) locateCopy(msg *OutgoingMessage, origin Located) Located {
 	if m.activeMessage(msg.Account, origin) != nil {
 		return origin
@@ -267,7 +266,7 @@ func (s *shard) Letters(account covey.AccountID, after uint64, limit int) ([]Let
 	return list, err
 }
 
-// appendDraft appends the Draft that follows the type byte of a version 6 Deliver.
+// appendDraft appends the Draft that follows a Deliver's type byte in version 6 of the format.
 func appendDraft(b []byte, d *Draft) []byte {
 	b = wire.AppendUint(wire.AppendUint(b, uint64(d.Mailbox)), uint64(d.UID))
 	return appendFlags(wire.AppendBytes(b, d.To), d.Flags)

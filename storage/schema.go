@@ -11,7 +11,7 @@ const (
 // An upgrade describes what a schema version adds to the previous one.
 type upgrade struct {
 	added   func() []string // new tables and indexes
-	changes func() []string // run before added, and only when upgrading; new databases already include these changes
+	changes func() []string // run before the new tables are added, and only when upgrading; new databases already include these changes
 }
 
 // upgrades lists the steps that Open applies to an older database, one for each version after the
@@ -43,10 +43,10 @@ func recordSchema() []string {
 
 // headingSchema returns the table and indexes for conversations and for finding changed messages.
 //
-// The "known" table maps each account's message IDs to conversations. Its index by conversation
-// covers only conversations with several IDs. Most have just one ID, which can be read from their
-// messages. New messages are already in ModSeq order, so the message_changed index covers only
-// messages modified after arrival.
+// The "known" table maps each account's message IDs to conversations. The known_several index
+// covers only conversations with several IDs. Most conversations have just one, which can be read
+// from their messages. New messages are already in ModSeq order, so the message_changed index
+// covers only messages modified after arrival.
 func headingSchema() []string {
 	return []string{
 		`CREATE TABLE known (account INTEGER, id INTEGER, conversation INTEGER, several INTEGER,` +
@@ -74,9 +74,10 @@ func headingChanges() []string {
 	}
 }
 
-// outgoingSchema returns the tables and indexes of the outbound queue. A recipient's key is its
-// message number followed by ten bits for its own number. The indexes are partial, so a delivered
-// recipient takes no space in them. The numbers in their conditions are RecipientState values.
+// outgoingSchema returns the tables and indexes of the outbound queue. A recipient's key is the
+// message number followed by the recipient number in ten bits. The indexes are partial, so a
+// delivered recipient takes no space in them. The numbers in their conditions are RecipientState
+// values.
 func outgoingSchema() []string {
 	return []string{
 		`CREATE TABLE outgoing (entry INTEGER PRIMARY KEY, unfinished INTEGER, message BLOB) STRICT`,

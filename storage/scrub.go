@@ -139,7 +139,7 @@ func (s *Scrubber) Repair(ctx context.Context, shard covey.ShardID, body covey.B
 	}
 }
 
-// repair repairs a body that has been added to s.busy, and then removes the entry.
+// repair repairs a body that the caller has added to s.busy, and then removes it from that map.
 func (s *Scrubber) repair(ctx context.Context, p suspect) error {
 	defer func() {
 		s.mu.Lock()
@@ -175,7 +175,7 @@ func (s *Scrubber) pass(ctx context.Context) {
 	for id, state := range shards {
 		live, err := state.Live()
 		if err != nil {
-			delete(shards, id) // the shard was removed, or has failed and reports that itself
+			delete(shards, id) // the shard was removed, or has failed, which is reported elsewhere
 			continue
 		}
 		for _, u := range live {

@@ -22,9 +22,9 @@ type Config struct {
 	Shard covey.ShardID
 	Path  string // the database file; each shard has its own
 
-	// Folder is the result of FS.ReadDir for Path's directory, obtained while this database was
-	// closed. It lets a caller that opens many databases list the directory only once. If Folder is
-	// nil, Open lists the directory itself.
+	// Folder lists the file system directory that contains Path. It is the result of an FS.ReadDir
+	// call made while this database was closed, and lets a caller that opens many databases list
+	// the directory only once. If Folder is nil, Open lists the directory itself.
 	Folder []os.DirEntry
 
 	// Changed, if not nil, is called once a command's changes to a mailbox are visible. It runs on
@@ -50,8 +50,8 @@ type Config struct {
 	// VFS is the name of the SQLite VFS that corresponds to FS. Only tests set it.
 	VFS string
 
-	// Clock returns the node's time. It schedules commits, and readers use it for record expiry if
-	// the shard's clock is ahead of it. The default is time.Now.
+	// Clock returns the node's time. It is used to schedule commits, and to check record expiry
+	// when it is behind the shard's clock. The default is time.Now.
 	Clock func() time.Time
 
 	// Mailboxes is the number of mailboxes cached in memory, at 0.5 to 1.5 KiB each. The default is
@@ -91,8 +91,8 @@ func (c Config) withDefaults() Config {
 }
 
 // Thresholds for committing the open SQLite transaction. Commits can be rare because the log
-// already makes commands durable, and larger transactions write each page less often. They must not
-// be too rare, because a checkpoint blocks the shard while it copies the committed pages.
+// already makes commands durable, and larger transactions write each page less often. Commits must
+// not be too rare, because a checkpoint blocks the shard while it copies the committed pages.
 const (
 	commitCommands    = 3000
 	minCommitCommands = 1000     // lower bound on the threshold; see nextCommitThreshold
@@ -110,7 +110,7 @@ type shard struct {
 
 	mu     sync.Mutex // guards the fields below and the tables
 	m      *machine
-	broken error // set after a table error, a panic in a command, or Close
+	broken error // set after a database error, a panic in a command, or Close
 	closed bool
 
 	commitThreshold  int // number of commands that triggers a commit; 0 means commitCommands
@@ -227,7 +227,7 @@ func (s *shard) commit() {
 
 // nextCommitThreshold returns how many commands the next transaction should hold, based on the
 // command and page counts of the last one. Changed pages should fill at most 3/4 of the cache, or
-// SQLite writes some twice. In a large shard, nearly every command changes different pages.
+// SQLite writes some of them twice. In a large shard, nearly every command changes different pages.
 func nextCommitThreshold(commands, pages, cache int) int {
 	if pages == 0 {
 		return commitCommands
@@ -334,7 +334,7 @@ func (s *shard) Check(ctx context.Context) []error {
 	return list
 }
 
-// read runs fn with the shard locked. It returns the tables' error, if any, and otherwise fn's.
+// read runs fn with the shard locked. A database error takes precedence over the error from fn.
 func (s *shard) read(fn func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

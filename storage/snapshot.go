@@ -60,8 +60,8 @@ func (s *shard) beginCopy(d *database, n uint64) (snapshot.Copy, error) {
 const markInterval = 1 << 20
 
 // A pieceReader reads the part of a snapshot stream that comes from the log: one piece for each
-// extent of a body or chunk. It is an io.ReaderAt that is optimized for sequential reads. To seek
-// backward, it saves its position (a mark, 32 bytes) once per MiB.
+// extent of a body or chunk. It is an io.ReaderAt that is optimized for sequential reads. So that
+// it can seek backward, it saves its position in a 32-byte mark once per MiB.
 type pieceReader struct {
 	log   BodyLog
 	shard *shard
@@ -115,7 +115,6 @@ func (p *pieceReader) open() error {
 	return nil
 }
 
-// Close closes the database copy.
 func (p *pieceReader) Close() error {
 	if p.w == nil {
 		return nil

@@ -78,7 +78,7 @@ type database struct {
 	saved        meta          // as last written to the database
 	total        outgoingTotal // as last written to the database
 
-	accountIDs  accountSet // all accounts that have a row, written or pending
+	accountIDs  accountSet // all accounts that have a row, including rows not yet written
 	accounts    map[covey.AccountID]*account
 	boxes       map[covey.MailboxID]*mailbox
 	byName      map[nameKey]*mailbox

@@ -9,12 +9,12 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// walLimit is the WAL size, in bytes, above which a commit triggers a checkpoint. A checkpoint
-// blocks the shard, and checkpointing a 64 MiB WAL takes 0.4 s on a busy disk.
+// walLimit is the size of SQLite's write-ahead log (WAL), in bytes, above which a commit triggers a
+// checkpoint. A checkpoint blocks the shard, and takes 0.4 s for a 64 MiB WAL on a busy disk.
 const walLimit = 16 << 20
 
-// walLimitCopying is the WAL size limit while a snapshot is copying the database file. It is higher
-// because a checkpoint would modify the file, so the copy has to be aborted first.
+// walLimitCopying replaces walLimit while a snapshot is copying the database file. It is higher
+// because a checkpoint modifies the file, and so forces the copy to be aborted.
 const walLimitCopying = 256 << 20
 
 // walRetainBytes is the size to which the WAL file is truncated after a checkpoint, so that a burst

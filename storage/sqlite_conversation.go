@@ -32,8 +32,8 @@ func (d *database) hasMessages(id uint64) bool {
 	return d.query("SELECT 1 FROM message WHERE conversation = ?+0 LIMIT 1").int(int64(id)).scalar() > 0
 }
 
-// unindexConversation implements tables. If a conversation has only one message ID, that ID must be
-// in last, because a message can join a conversation only by referring to one of its IDs.
+// unindexConversation implements tables. If a conversation has only one message ID, its last
+// message must refer to that ID, because that is the only way to join the conversation.
 func (d *database) unindexConversation(a covey.AccountID, conversation uint64, last []message.Key) {
 	if len(last) == 1 && d.unindexSingle(a, conversation, last[0]) {
 		return // the common case

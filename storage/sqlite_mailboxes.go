@@ -19,7 +19,7 @@ func (d *database) account(id covey.AccountID) *account {
 	}
 	a := &account{id: id, lastValidity: uint32(q.intAt(0)), hidden: d.decodeStrings(q.blobAt(1))}
 	q.end()
-	for _, mb := range d.storedMailboxes(id, "") { // none are pending, or the account would have been cached
+	for _, mb := range d.storedMailboxes(id, "") { // no mailbox is unwritten, or the account would be cached
 		a.mailboxes++
 		a.bytes += mb.Bytes
 		a.messages += int64(mb.Messages)
@@ -213,8 +213,8 @@ func (d *database) unsubscribe(id covey.AccountID, name string) {
 	d.change("DELETE FROM subscription WHERE account = ?+0 AND name = ?||''").int(int64(id)).text(name).run()
 }
 
-// trim evicts arbitrary clean rows when a cache is over its limit. Dirty mailboxes stay cached
-// until the next commit.
+// trim evicts arbitrary unmodified rows when a cache is over its limit. Modified (dirty) mailboxes
+// stay cached until the next commit.
 func (d *database) trim() {
 	if len(d.boxes) > d.maxMailboxes+len(d.dirty) {
 		for id, mb := range d.boxes {

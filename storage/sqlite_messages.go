@@ -6,8 +6,8 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A batch ends once limit*scanFactor rows have been scanned, even if it is not full. This bounds
-// the work of a query that skips most rows.
+// A batch of messages ends once scanFactor times its maximum size has been scanned, even if it is
+// not full. This bounds the work of a query that skips most rows.
 const scanFactor = 16
 
 // Limits of the message cache. The cache exists because every session reads a folder's newest
@@ -15,7 +15,7 @@ const scanFactor = 16
 const (
 	maxCachedRows      = 3072
 	maxCachedRowBytes  = 2 << 10 // maximum bytes of a cached summary, prefix or keyword list
-	maxCachedQueryRows = 32      // larger queries without summaries are not cached
+	maxCachedQueryRows = 32      // the results of larger queries are cached only if they include summaries
 )
 
 // A cachedRow is a cached message. Its extents are cached separately, by body, because compaction
@@ -182,8 +182,8 @@ func (d *database) uids(id covey.MailboxID) []UIDRange {
 	return list
 }
 
-// firstUnseen scans the mailbox from both ends. Unseen messages are usually new, which the backward
-// scan finds quickly. A mailbox with old ones usually has many, which suits the forward scan.
+// firstUnseen scans the mailbox from both ends. Unseen messages are usually new, and the backward
+// scan finds them all quickly. If some are old there are usually many, and the forward scan wins.
 func (d *database) firstUnseen(id covey.MailboxID, from covey.UID, unseen uint32) covey.UID {
 	const sql = "SELECT uid, system FROM message WHERE mailbox = ?+0 AND uid >= ?+0 ORDER BY uid"
 	up := d.query(sql).int(int64(id)).int(int64(from))
@@ -255,8 +255,7 @@ func (d *database) changed(mb *mailbox, since covey.ModSeq) []UIDRange {
 	return normalize(uids, 1<<32-1)
 }
 
-// firstAfter returns the first UID of the messages at the end of the mailbox that arrived after the
-// given ModSeq.
+// firstAfter returns the UID at which the messages that arrived after the given ModSeq begin.
 func (d *database) firstAfter(mb *mailbox, since covey.ModSeq) covey.UID {
 	first, end := covey.UID(1), mb.UIDNext
 	for first < end {

@@ -2,7 +2,7 @@ package storage
 
 import "github.com/covey-mail/covey"
 
-// Queries over records. A record is unexpired if expires is 0 or later than the given time.
+// Queries over records. A record is unexpired if its expires column is 0 or in the future.
 const (
 	oneRecord = `SELECT kind, key, value, time, expires, version FROM record
 		WHERE account = ?+0 AND kind = ?+0 AND key = ?||'' AND (expires = 0 OR expires > ?+0)`

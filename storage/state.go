@@ -48,9 +48,9 @@ type State interface {
 	Checkpoint() (uint64, error)
 
 	// Recover makes the shard usable again after covey.DiskFull from Apply (as a panic) or from
-	// Checkpoint. It rolls back to the last commit, passes that commit's index to replay, and
-	// applies the commands that replay supplies. Readers block until it returns. For a short time
-	// afterward, only Checkpoint commits.
+	// Checkpoint. It rolls back to the last commit, calls the replay function with that commit's
+	// index, and applies the commands that the function supplies. Readers block until Recover
+	// returns. For a short time afterward, Apply does not commit; only Checkpoint does.
 	Recover(replay func(after uint64, apply func([]seglog.Command) []any) error) error
 
 	// Hash returns the index of the last applied command and the running hash up to it. Replicas at
@@ -78,17 +78,17 @@ type State interface {
 	Restore() (snapshot.Restorer, error)
 
 	// Install replaces the state with a snapshot received through Restore. It must be called from
-	// the goroutine that calls Apply. On success, the new state and meta (at most snapshot.MetaSize
-	// bytes) are on stable storage, and Config.Replaced is called. Readers block during the switch
-	// and then see the new state.
+	// the goroutine that calls Apply. On success, the new state and the meta argument (at most
+	// snapshot.MetaSize bytes) are on stable storage, and Config.Replaced is called. Readers block
+	// during the switch and then see the new state.
 	//
 	// Install returns Invalid for a snapshot older than Applied. After Invalid or DiskFull, nothing
 	// has changed. After any other error the shard stops serving, and the next Open finds either
 	// the old or the new state.
 	Install(r snapshot.Restorer, meta []byte) error
 
-	// Installed returns the meta argument of the Install that produced this state, or nil if there
-	// was none. The caller must not modify it.
+	// Installed returns the meta argument of the last Install, or nil if no snapshot has been
+	// installed. The caller must not modify it.
 	Installed() []byte
 
 	// Check verifies the shard's invariants and returns each violation.
@@ -121,17 +121,18 @@ type Reader interface {
 	// writer, and may reflect concurrent changes.
 	Messages(ctx context.Context, q Query, fn func(*Message) error) error
 
-	// Changes returns the changes to a mailbox after the given ModSeq. If that is very old,
-	// Expunged may include UIDs that were expunged before it. The result is a consistent view,
-	// except that Changed is read in batches to avoid blocking the writer. A message modified in
-	// the meantime appears in its newer state, and one expunged in the meantime may be missing.
+	// Changes returns the changes to a mailbox after the given ModSeq. If the ModSeq is very old,
+	// Changes.Expunged may include UIDs that were expunged earlier. The result is a consistent
+	// view, except that Changes.Changed is read in batches to avoid blocking the writer. A message
+	// modified in the meantime appears in its newer state, and one expunged in the meantime may be
+	// missing.
 	Changes(account covey.AccountID, id covey.MailboxID, since covey.ModSeq) (Changes, error)
 
 	// Conversation returns the messages of one of the account's conversations, across all mailboxes
 	// and in arrival order. The result is empty if the conversation does not exist.
 	Conversation(account covey.AccountID, id uint64) ([]Located, error)
 
-	// Members is like Conversation but returns only the newest limit messages, with their flags.
+	// Members is like Conversation but returns only the newest messages, with their flags.
 	Members(account covey.AccountID, id uint64, limit int) ([]Member, error)
 
 	// Filed returns the location of the account's latest message with the given Message-ID, or zero
@@ -139,9 +140,9 @@ type Reader interface {
 	// messages of the conversation.
 	Filed(account covey.AccountID, id message.Key) (Located, error)
 
-	// Undescribed returns up to limit bodies that still need a heading from a Describe command,
-	// oldest first. Described reports whether no such bodies remain. It is very cheap to call, and
-	// once true it stays true as long as every new message comes with a heading.
+	// Undescribed returns a limited number of bodies that still need threading data from a Describe
+	// command, oldest first. The Described method reports whether no such bodies remain. It is very
+	// cheap, and once true it stays true as long as every new message comes with threading data.
 	Undescribed(limit int) ([]covey.BodyID, error)
 	Described() (bool, error)
 
@@ -151,8 +152,8 @@ type Reader interface {
 	// Summary returns the summary stored with a body.
 	Summary(covey.BodyID) ([]byte, error)
 
-	// Queue returns up to limit deliveries from the cross-shard queue with indexes greater than
-	// after, in ascending order.
+	// Queue returns a page of deliveries from the cross-shard queue in ascending order, starting
+	// after the given log index.
 	Queue(after uint64, limit int) ([]Queued, error)
 
 	// QueueLength returns the number of deliveries in the cross-shard queue and the time of the
@@ -170,7 +171,7 @@ type Query struct {
 	Since   covey.ModSeq // select only messages changed after this ModSeq
 	Summary bool         // fill in Message.Summary
 	Extents bool         // fill in Message.Extents
-	Heading bool         // fill in Message.Heading; on its own, this is cheap even for a whole mailbox
+	Heading bool         // fill in Message.Heading; if requested alone, this is cheap even for a whole mailbox
 }
 
 // A UIDRange is the range of UIDs from First to Last, inclusive.
@@ -215,13 +216,13 @@ type Message struct {
 	UID     covey.UID
 	ModSeq  covey.ModSeq
 	Flags   covey.Flags
-	Date    time.Time // internal date, in UTC and whole seconds
+	Date    time.Time // IMAP internal date, in UTC and whole seconds
 	Size    int64     // combined size of prefix and body
 	Prefix  []byte
 	Body    covey.BodyID
 	Summary []byte          // set if requested
 	Extents []seglog.Extent // location of the body, set if requested; see Reader.Body
-	Heading []byte          // set if requested; nil if not yet known or unparsable
+	Heading []byte          // threading data, set if requested; nil if unparsable or not yet known
 
 	// Conversation identifies the thread of replies that the message belongs to within its account.
 	// It is 0 until it is assigned. After that it never changes, even if the message is copied or

@@ -9,7 +9,7 @@ import (
 //
 // In a WHERE clause, a parameter is always wrapped in an expression: ?+0 for a number, or
 // concatenation with the empty string for text. The modernc build of SQLite enables
-// SQLITE_ENABLE_STAT4, so the planner inspects the values of bare parameters and reparses the
+// SQLITE_ENABLE_STAT4, so with a bare parameter the planner inspects the value and reparses the
 // statement on every execution, which takes 40 µs instead of 1 µs.
 type statement struct {
 	d *database
@@ -98,7 +98,7 @@ func (q statement) run() {
 // end resets the statement for reuse without reading its remaining rows.
 func (q statement) end() {
 	if q.s != nil {
-		q.s.Reset() // ignore the error, which next has already recorded
+		q.s.Reset() // ignore the error, which statement.next has already recorded
 	}
 }
 

@@ -9,22 +9,22 @@ import (
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// The tables interface stores the rows of one shard; the logic is in machine. It is used by one
-// goroutine at a time.
+// The tables interface stores the rows of one shard; the machine type holds the logic. Only one
+// goroutine at a time uses it.
 //
 // As in bufio.Writer, errors are sticky. After the first error, methods return zero values and
 // change nothing, and firstError returns that error. The shard checks firstError before returning
 // any result, and never commits after an error.
 type tables interface {
-	// account returns an account's row, or nil if there is none. The pointer is valid until trim.
-	// putAccount stores a new row or the changes to an existing one.
+	// account returns an account's row, or nil if there is none. The pointer is valid until the
+	// next call to trim. putAccount stores a new row or the changes to an existing one.
 	account(covey.AccountID) *account
 	putAccount(*account)
 	dropAccount(covey.AccountID)
 	highestAccount() covey.AccountID // highest ID that has an account row, a subscription or a record
 
-	// mailbox and mailboxNamed return a mailbox's row, or nil if there is none. The pointer is
-	// valid until trim. putMailbox stores a new or renamed row, and countsChanged marks its other
+	// mailbox and mailboxNamed return a mailbox's row, or nil. The pointer is valid until the next
+	// call to trim. putMailbox stores a new or renamed row, and countsChanged marks its other
 	// fields as modified. dropMailbox deletes an empty mailbox's row and its list of expunged UIDs.
 	mailbox(covey.MailboxID) *mailbox
 	mailboxNamed(covey.AccountID, string) *mailbox
@@ -32,8 +32,8 @@ type tables interface {
 	countsChanged(*mailbox)
 	dropMailbox(*mailbox)
 
-	// mailboxes returns the descendants of the mailbox named by under, sorted by name. If under is
-	// empty, it returns all the account's mailboxes.
+	// mailboxes returns the descendants of the named mailbox, sorted by name. If the name is empty,
+	// it returns all the account's mailboxes.
 	mailboxes(account covey.AccountID, under string) []*mailbox
 
 	// subscriptions returns the subscribed names in sorted order.
@@ -49,25 +49,26 @@ type tables interface {
 	setFlags(covey.MailboxID, *Message) // also stores the ModSeq
 	dropMessage(covey.MailboxID, *Message)
 
-	// changed returns a superset of the messages whose ModSeq is above since, as sorted ranges.
+	// changed returns a superset of the messages changed after the given ModSeq, as sorted ranges.
 	changed(mb *mailbox, since covey.ModSeq) []UIDRange
 
 	// uids returns a mailbox's UIDs as sorted ranges. firstUnseen returns the first message without
-	// \Seen, or 0 if there is none. The search starts at UID from, so all earlier messages must
-	// have \Seen. The unseen argument must be at least the number of unseen messages.
+	// \Seen, or 0 if there is none. The search starts at the given UID, so all earlier messages
+	// must have \Seen. The last argument must be at least the number of unseen messages.
 	uids(covey.MailboxID) []UIDRange
 	firstUnseen(id covey.MailboxID, from covey.UID, unseen uint32) covey.UID
 
 	// addExpunged records the UID ranges removed by one change. trimExpunged drops the oldest
-	// changes until at most keep ranges remain, and returns the number remaining and the last
-	// ModSeq dropped. expunged returns the ranges removed after a ModSeq, in unspecified order.
+	// changes until at most the given number of ranges remain, and returns the number remaining and
+	// the last ModSeq dropped. The expunged method returns the ranges removed after a ModSeq,
+	// unsorted.
 	addExpunged(covey.MailboxID, covey.ModSeq, []UIDRange)
 	trimExpunged(id covey.MailboxID, keep int) (left int, horizon covey.ModSeq)
 	expunged(covey.MailboxID, covey.ModSeq) []UIDRange
 
-	// addBody stores a body with its initial reference count. ref adjusts the count and deletes the
-	// body when it reaches 0. extents and summary return a body's location and summary, or false if
-	// it does not exist.
+	// addBody stores a body with its initial reference count. The ref method adjusts the count and
+	// deletes the body when the count reaches 0. The extents and summary methods return a body's
+	// location and summary, or false if the body does not exist.
 	addBody(covey.BodyID, newBody)
 	ref(id covey.BodyID, delta int)
 	extents(covey.BodyID) ([]seglog.Extent, bool)
@@ -91,8 +92,8 @@ type tables interface {
 	trim()
 
 	// commit makes all changes so far, including the machine's in-memory state, survive a process
-	// crash, and returns the number of pages written. checkpoint then syncs them to stable storage.
-	// check verifies the invariants.
+	// crash, and returns the number of pages written. The checkpoint method then syncs them to
+	// stable storage. The check method verifies the invariants.
 	commit(*machine) int
 	checkpoint()
 	check(ctx context.Context, m *machine) []error
@@ -115,18 +116,19 @@ type outgoingTables interface {
 	putUnfinished(*OutgoingMessage)
 
 	// outgoing returns a message without its recipients, or nil if it does not exist. nextOutgoing
-	// returns the lowest message number greater than after, or 0.
+	// returns the message number that follows the given one, or 0.
 	outgoing(number uint64) *OutgoingMessage
 	nextOutgoing(after uint64) uint64
 
-	// recipient returns one recipient, or nil if it does not exist. recipients returns all
-	// recipients of a message, ordered by number. putRecipient stores a modified recipient.
+	// The recipient method returns one recipient, or nil if it does not exist. The recipients
+	// method returns all of a message's, ordered by number. putRecipient stores a modified
+	// recipient.
 	recipient(recipientKey) *OutgoingRecipient
 	recipients(message uint64) []OutgoingRecipient
 	putRecipient(message uint64, rcpt *OutgoingRecipient)
 
-	// destinations, due, trying and unreported implement the queries of OutgoingReader. The last
-	// two return up to limit keys greater than after, in ascending order.
+	// These four methods implement the queries of OutgoingReader. The last two return a page of
+	// keys in ascending order, starting after the given key.
 	destinations(after string, limit int) []Destination
 	due(domain string, at time.Time, limit int) []recipientKey
 	trying(node covey.NodeID, after recipientKey, limit int) []recipientKey
@@ -140,24 +142,26 @@ type conversationTables interface {
 	lookupMessageID(covey.AccountID, message.Key) uint64
 	indexMessageID(a covey.AccountID, id message.Key, conversation uint64) uint64
 
-	// indexMessageIDs adds IDs that are not yet in the index to a conversation. The existing
-	// argument is an ID that the conversation already has, or 0 for a new conversation. If it is 0,
-	// ids must have several entries.
+	// indexMessageIDs adds IDs that are not yet in the index to a conversation. The last argument
+	// is an ID that the conversation already has, or 0 for a new conversation. A new conversation
+	// must be given at least two IDs.
 	indexMessageIDs(a covey.AccountID, ids []message.Key, conversation uint64, existing message.Key)
 
 	// hasMessages reports whether a conversation has any messages. unindexConversation deletes all
-	// message IDs of an empty conversation; last holds the references of its last message.
+	// message IDs of an empty conversation, given the references of the last message removed from
+	// it.
 	hasMessages(conversation uint64) bool
 	unindexConversation(a covey.AccountID, conversation uint64, last []message.Key)
 
 	// conversation returns the messages of a conversation, sorted by body, mailbox and UID.
 	conversation(uint64) []Located
 
-	// members returns the last limit messages of a conversation, in the same order.
+	// members is like conversation but returns only the newest messages, with their flags.
 	members(id uint64, limit int) []Member
 
-	// withoutHeading returns up to limit bodies in the range (after, upto] that have no heading, in
-	// ascending order. heading returns a body's heading or nil, and setHeading sets it.
+	// withoutHeading returns a page of the bodies in the range (after, upto] that have no heading,
+	// in ascending order. The heading method returns a body's heading or nil, and setHeading sets
+	// it.
 	withoutHeading(after, upto covey.BodyID, limit int) []covey.BodyID
 	heading(covey.BodyID) []byte
 	setHeading(covey.BodyID, []byte)
@@ -173,8 +177,8 @@ type locationTables interface {
 	// live returns the space that bodies and chunks use in each log segment.
 	live() map[uint64]Usage
 
-	// residents returns up to limit bodies with IDs greater than after that have extents in a
-	// segment, in ascending order.
+	// residents returns a page of the bodies that have extents in a segment, in ascending order and
+	// starting after the given ID.
 	residents(segment uint64, after covey.BodyID, limit int) []covey.BodyID
 
 	// moveBody and moveChunk update the location of an existing body or chunk.
@@ -217,7 +221,6 @@ type span struct {
 	cache   bool // cache the results, which are likely to be read again
 }
 
-// A newBody holds the arguments of addBody.
 type newBody struct {
 	refs    int
 	size    int64

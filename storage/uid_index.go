@@ -7,15 +7,15 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// The UID indexes of one shard use at most maxIndexWords 8-byte words: one per UID range, plus
-// indexCost per index.
+// The UID indexes of one shard use at most maxIndexWords words of 8 bytes. Each UID range takes one
+// word, and each index has an overhead of indexCost words.
 const (
 	maxIndexWords = 128 << 10
 	indexCost     = 8
 )
 
 // A uidIndex caches a mailbox's UIDs and the position of its first unseen message, so that a large
-// mailbox can be opened without reading all its rows in message_uid. It is built when the mailbox
+// mailbox can be opened without scanning SQLite's message_uid index. It is built when the mailbox
 // is first opened, exists only in memory, and is updated on every change.
 type uidIndex struct {
 	uids      []UIDRange // sorted, disjoint and not adjacent
@@ -123,7 +123,7 @@ func (m *machine) view(mb *mailbox) (uids []UIDRange, unseen covey.UID) {
 	}
 	if !r.exact {
 		first := m.t.firstUnseen(mb.ID, r.seenBelow, mb.Unseen)
-		if first == 0 { // only after a table error
+		if first == 0 { // only after a database error
 			return nil, 0
 		}
 		r.seenBelow, r.exact = first, true

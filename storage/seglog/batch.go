@@ -13,13 +13,14 @@ import (
 // A Batch collects the records for one Write. The zero value is ready to use, and Reset allows
 // reuse. It is not safe for concurrent use.
 //
-// Calls for one group take effect in order. Hard states and memberships are written after all
-// entries of the batch, so that a torn batch never has a commit index without its entries.
+// Calls for one Raft group take effect in order. Hard states and memberships are written after all
+// entries of the batch, so that a partly written batch never has a commit index without its
+// entries.
 type Batch struct {
-	buf      []byte   // the batch record, then the others; header checksums are not set yet
+	buf      []byte   // the kindBatch record, then the other records; header checksums are not set yet
 	changes  []change // in the order of buf
 	trailing []change // hard states and memberships, encoded by seal
-	fixed    int      // len(buf) before seal added trailing; 0 if not sealed
+	fixed    int      // len(buf) before seal appended the trailing records; 0 if not sealed
 	fixedN   int      // len(changes) at the same point
 	vote     [8]byte  // scratch space for seal
 }
@@ -33,9 +34,9 @@ type change struct {
 	conf *raftpb.ConfState
 }
 
-// Append adds entries with consecutive indexes. If the log already has the first index, it is
-// truncated from there. The data is copied, but the entries may also be cached and must not be
-// modified afterwards.
+// Append adds entries with consecutive indexes. They replace any entries that the group already has
+// at or after the first of these indexes. The data is copied, but the entries may also be cached
+// and must not be modified afterwards.
 func (b *Batch) Append(g covey.ShardID, ents []*raftpb.Entry) {
 	for _, e := range ents {
 		data := e.GetData()
@@ -52,16 +53,16 @@ func (b *Batch) HardState(g covey.ShardID, hs *raftpb.HardState) {
 	}})
 }
 
-// ConfState sets the group's membership as of the entry at index, which the
-// group's state machine has applied. cs is copied.
+// ConfState sets the group's membership as of the given index, which the group's state machine must
+// have applied. It makes a copy of cs.
 func (b *Batch) ConfState(g covey.ShardID, cs *raftpb.ConfState, index uint64) {
 	b.trailing = append(b.trailing, change{conf: cloneConf(cs), record: record{
 		kind: kindConfState, group: g, index: index,
 	}})
 }
 
-// Snapshot records that a snapshot up to meta's index has been durably installed. The group's log
-// restarts empty after that index, with the snapshot's membership.
+// Snapshot records that the snapshot described by meta has been durably installed. The group's log
+// is emptied and continues after the snapshot's index, with the snapshot's membership.
 func (b *Batch) Snapshot(g covey.ShardID, meta *raftpb.SnapshotMetadata) {
 	cs := cloneConf(raftpb.EnsureConfState(meta.GetConfState()))
 	b.add(change{conf: cs, record: record{
@@ -70,9 +71,9 @@ func (b *Batch) Snapshot(g covey.ShardID, meta *raftpb.SnapshotMetadata) {
 }
 
 // Leave records that the group has been removed from this node, so that it has no entries and no
-// membership. The term and vote of hs and the position of the last entry are kept permanently,
-// because they limit how the replica may vote if it returns. Leave must be the last call for the
-// group.
+// membership. The term and vote in hs, and the index and term of the last entry, are kept
+// permanently, because they limit how the replica may vote if it rejoins. Leave must be the batch's
+// last call for the group.
 func (b *Batch) Leave(g covey.ShardID, hs *raftpb.HardState, last, term uint64) {
 	b.add(change{conf: &raftpb.ConfState{}, record: record{kind: kindSnapshot, group: g, index: last, term: term}}, appendConf(nil, &raftpb.ConfState{}))
 	b.trailing = slices.DeleteFunc(b.trailing, func(c change) bool { return c.group == g })
@@ -84,7 +85,7 @@ func (b *Batch) first(g covey.ShardID, p position) {
 	b.add(change{record: record{kind: kindFirst, group: g, index: p.index, term: p.term}}, nil)
 }
 
-// body adds a copy of the bytes stored at from.
+// body adds a copy of a message body, and records the extent it was copied from.
 func (b *Batch) body(from Extent, data []byte) {
 	b.add(change{record: record{kind: kindBodyCopy, index: from.Segment, term: uint64(from.Offset)}}, data)
 }
@@ -106,7 +107,6 @@ func (b *Batch) Empty() bool { return len(b.changes) == 0 && len(b.trailing) == 
 // Bytes returns the approximate size of the batch on disk.
 func (b *Batch) Bytes() int { return len(b.buf) + len(b.trailing)*(recordHeader+align) }
 
-// add appends a record and its payload.
 func (b *Batch) add(c change, payload []byte) {
 	if len(b.buf) == 0 {
 		b.buf = append(b.buf, make([]byte, recordHeader)...)
@@ -117,7 +117,7 @@ func (b *Batch) add(c change, payload []byte) {
 	var head [recordHeader]byte
 	c.put(head[:])
 	if need := recordHeader + len(payload) + align; need > cap(b.buf)-len(b.buf) {
-		b.buf = slices.Grow(b.buf, max(need, len(b.buf))) // append grows in small steps, copying a large batch many times
+		b.buf = slices.Grow(b.buf, max(need, len(b.buf))) // plain append would grow in small steps and copy a large batch many times
 	}
 	b.buf = append(append(b.buf, head[:]...), payload...)
 	var zeros [align]byte
@@ -148,8 +148,8 @@ func (b *Batch) unseal() {
 	}
 }
 
-// writeChecksums completes the record headers for a given offset in a segment. synced is the length
-// of the segment that is known to be on stable storage.
+// writeChecksums completes the record headers for a given offset in a segment. The last argument is
+// how many bytes of the segment are known to be on stable storage.
 func (b *Batch) writeChecksums(salt uint64, offset, synced int64) {
 	own := record{kind: kindBatch, index: uint64(synced), term: uint64(len(b.buf) - recordHeader)}
 	own.put(b.buf)

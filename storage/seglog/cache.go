@@ -2,12 +2,12 @@ package seglog
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// A cache limits the entries that groups keep in memory, evicting the oldest first. It is owned by
-// the writer.
+// A cache limits the entries that groups keep in memory, evicting the oldest first. It is guarded
+// by Log.write.
 type cache struct {
 	limit int64
 	bytes int64
-	queue []cached // valid from head on
+	queue []cached // elements before index head have been evicted
 	head  int
 }
 

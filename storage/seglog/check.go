@@ -11,8 +11,8 @@ import (
 )
 
 // Check reads every record of every segment in cfg.Dir and returns all errors it finds. It changes
-// nothing. A torn tail in the newest segment is not an error, because Open truncates it. The log
-// should not be open for writing.
+// nothing. An incomplete write at the end of the newest segment (a torn tail) is not an error,
+// because Open truncates it. The log should not be open for writing.
 func Check(cfg Config) []error {
 	if err := cfg.validate(); err != nil {
 		return []error{err}
@@ -87,8 +87,8 @@ func (c *checker) check(cfg Config) error {
 	return err
 }
 
-// records reads up to the footer and returns nil, or returns the error for the first invalid
-// record. A payload with a bad checksum is reported and skipped if a valid record follows it.
+// records reads all records up to the footer, and returns an error for the first invalid one. A
+// payload with a bad checksum is reported and skipped if a valid record follows it.
 func (c *checker) records(sc *scanner) error {
 	for {
 		r, _, err := sc.next()
@@ -113,7 +113,7 @@ func (c *checker) records(sc *scanner) error {
 }
 
 // skipCorrupt skips a record with a corrupt payload, unless it is part of a torn tail or the next
-// record is invalid too. The record is still expected in the footer.
+// record is invalid too. The footer is still expected to list the skipped record.
 func (c *checker) skipCorrupt(sc *scanner, r record) bool {
 	off := sc.off
 	if r.kind == kindFooter {

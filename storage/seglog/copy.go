@@ -12,8 +12,8 @@ const maxCopy = 1 << 20
 
 // CopyBodies copies the bytes of each extent to the active segment and, once they are durable,
 // returns the new extents in the same order. It returns covey.Corrupt if the bytes do not match an
-// extent's Sum; without a Sum, corruption is copied undetected. After an error the old extents
-// remain valid, and any copies are garbage.
+// extent's checksum; if Extent.Sum is 0, corruption goes undetected. After an error the old extents
+// remain valid, and any copies already made are left unused.
 func (l *Log) CopyBodies(from []Extent) ([]Extent, error) {
 	to := make([]Extent, 0, len(from))
 	var b Batch
@@ -38,7 +38,7 @@ func (l *Log) CopyBodies(from []Extent) ([]Extent, error) {
 	return to, nil
 }
 
-// readBodies fills b from the leading extents, and returns how many it used.
+// readBodies reads as many of the extents into b as fit, and returns how many it read.
 func (l *Log) readBodies(b *Batch, from []Extent) (int, error) {
 	b.Reset()
 	for i, e := range from {
@@ -57,7 +57,7 @@ func (l *Log) readBodies(b *Batch, from []Extent) (int, error) {
 	return len(from), nil
 }
 
-// writeBodies writes b and appends the extents of its records to to.
+// writeBodies writes b and appends the new extents of its bodies to the last argument.
 func (l *Log) writeBodies(b *Batch, from, to []Extent) ([]Extent, error) {
 	l.write.Lock()
 	defer l.write.Unlock()

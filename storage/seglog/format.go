@@ -95,13 +95,13 @@ const (
 
 // Limits that a reader enforces before it allocates.
 const (
-	maxHeader  = 16 << 20  // of a segment's header
+	maxHeader  = 16 << 20  // bytes in a segment's header
 	maxGroups  = 1 << 16   // per node
 	maxMembers = 1 << 10   // in each list of a membership
 	maxConf    = 16 << 10  // bytes in a membership
-	maxPayload = 256 << 20 // of an entry or a body copy
-	maxSegment = 1 << 31   // of a segment: offsets and lengths are 32 bits
-	maxIndex   = 1 << 62   // of an entry, so that index+1 cannot overflow
+	maxPayload = 256 << 20 // bytes in an entry or a body copy
+	maxSegment = 1 << 31   // bytes in a segment: offsets and lengths are 32 bits
+	maxIndex   = 1 << 62   // highest entry index, so that index+1 cannot overflow
 )
 
 // A kind is the type of a record. The values are stored on disk.
@@ -138,8 +138,8 @@ func (r *record) size() int64 { return recordHeader + pad(int64(r.length)) }
 
 func pad(n int64) int64 { return (n + align - 1) &^ (align - 1) }
 
-// put encodes r into the first recordHeader bytes of p. putHeaderChecksum completes it once the
-// offset is known.
+// put encodes r into the first recordHeader bytes of p, except for the header checksum, which
+// putHeaderChecksum adds once the offset is known.
 func (r *record) put(p []byte) {
 	le := binary.LittleEndian
 	le.PutUint32(p[4:], r.checksum)
@@ -286,7 +286,6 @@ func headerLength(p []byte) (int, error) {
 	return int(n), nil
 }
 
-// parseHeader decodes a whole header.
 func parseHeader(p []byte) (*header, error) {
 	n, err := headerLength(p)
 	if err != nil {
@@ -373,7 +372,6 @@ func parseConf(p []byte) (*raftpb.ConfState, error) {
 	return cs, nil
 }
 
-// cloneConf returns a deep copy of cs, or nil if cs is nil.
 func cloneConf(cs *raftpb.ConfState) *raftpb.ConfState {
 	if cs == nil {
 		return nil
@@ -395,7 +393,6 @@ type item struct {
 	length uint32 // of the payload
 }
 
-// itemOf returns the item for the entry record r at offset.
 func itemOf(r *record, offset int64) item {
 	return item{
 		group: r.group, entry: r.entry, index: r.index, term: r.term, offset: uint32(offset), length: r.length,
@@ -436,7 +433,8 @@ func encodeFooter(items []item, salt uint64, offset int64) []byte {
 	return b
 }
 
-// parseFooter decodes the payload p of the footer record r. All items must be within [from, to).
+// parseFooter decodes the payload p of the footer record r. The records that it lists must lie
+// within the offset range [from, to).
 func parseFooter(r record, p []byte, from, to int64) ([]item, error) {
 	if r.kind != kindFooter || r.length%itemSize != 0 || int(r.length) != len(p) || r.index != uint64(len(p)/itemSize) {
 		return nil, errFields

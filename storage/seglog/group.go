@@ -12,12 +12,12 @@ import (
 )
 
 // A Group is one Raft group's part of the log. It implements raft.Storage. Its methods may be
-// called concurrently, also with Write.
+// called concurrently with each other and with Log.Write.
 type Group struct {
 	id  covey.ShardID
 	log *Log
 
-	plan struct { // the state after the records checked so far; guarded by Log.write
+	plan struct { // what the state will be once the records validated so far are written; guarded by Log.write
 		generation uint64
 		prev, last uint64
 		empty      bool
@@ -30,7 +30,7 @@ type Group struct {
 	persistedPrev position     // the value of prev that a restart would find
 	slots         []slot       // entry prev.index+1+i is slots[i]
 	applied       uint64       // set by Log.Applied
-	kept          int64        // cost of the slots up to applied
+	kept          int64        // total slot.cost of the applied entries that are still kept
 	hard          hardState
 	conf          *raftpb.ConfState // immutable; nil if none was written
 	confIndex     uint64
@@ -39,7 +39,7 @@ type Group struct {
 
 var _ raft.Storage = (*Group)(nil)
 
-// A slot is the in-memory index record of an entry. It takes 40 bytes.
+// A slot locates one entry on disk. It takes 40 bytes of memory.
 type slot struct {
 	term    uint64
 	segment uint64
@@ -49,13 +49,13 @@ type slot struct {
 	ent     *raftpb.Entry // nil if not cached
 }
 
-// cost returns the size that an entry counts against Config.Keep. The minimum limits the number of
-// slots in a group with tiny entries.
+// cost returns the size that an entry counts against Config.Keep. The 1 KiB minimum limits the
+// number of slots in a group with tiny entries.
 func (s *slot) cost() int64 { return max(recordHeader+int64(s.length), 1<<10) }
 
 func (g *Group) last() uint64 { return g.prev.index + uint64(len(g.slots)) }
 
-// beginCheck prepares the group for checking a batch.
+// beginCheck resets g.plan, once per batch, before the batch is validated.
 func (g *Group) beginCheck(generation uint64) {
 	if g.plan.generation == generation {
 		return
@@ -113,7 +113,7 @@ func (g *Group) restartLocked(c *change) {
 	}
 }
 
-// truncateLocked drops the entries from index on.
+// truncateLocked drops the entry with the given index and all later ones.
 func (g *Group) truncateLocked(index uint64) {
 	if index > g.last() {
 		return
@@ -187,9 +187,9 @@ func (g *Group) ConfState() (*raftpb.ConfState, uint64) {
 	return cloneConf(g.conf), g.confIndex
 }
 
-// Empty reports whether the log has neither entries nor a membership for the group: the group was
-// never here, was removed, or has not heard from its leader yet. An empty group may still have a
-// term, a vote and, after a removal, a LastIndex.
+// Empty reports whether the log has neither entries nor a membership for the group. This means that
+// the group was never on this node, was removed, or has received nothing from its leader yet. An
+// empty group may still have a term, a vote and, after a removal, a LastIndex.
 func (g *Group) Empty() bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -212,15 +212,15 @@ func (g *Group) Term(index uint64) (uint64, error) {
 	return s.term, nil
 }
 
-// FirstIndex implements raft.Storage. Applied and Remove advance it.
+// FirstIndex implements raft.Storage. Log.Applied and Log.Remove advance the first index.
 func (g *Group) FirstIndex() (uint64, error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	return g.prev.index + 1, nil
 }
 
-// LastIndex implements raft.Storage. If a state machine has applied more than this after Open, the
-// log is corrupt or was swapped, and the node must be replaced.
+// LastIndex implements raft.Storage. If a state machine's applied index is higher than this right
+// after Open, the log is corrupt or is the wrong one, and the node must be replaced.
 func (g *Group) LastIndex() (uint64, error) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
@@ -235,7 +235,7 @@ func (g *Group) SetSnapshots(source func() (*raftpb.Snapshot, error)) {
 	g.snapshots = source
 }
 
-// Snapshot implements raft.Storage. Without SetSnapshots it returns
+// Snapshot implements raft.Storage. Until SetSnapshots has been called, it returns
 // raft.ErrSnapshotTemporarilyUnavailable.
 func (g *Group) Snapshot() (*raftpb.Snapshot, error) {
 	g.mu.RLock()

@@ -6,16 +6,16 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A Hold prevents the removal of segments. It protects bodies that a reader will not look up again,
-// and new bodies that nothing references yet. A Hold exists only in memory, and is not safe for
-// concurrent use.
+// A Hold prevents the removal of segments. It protects bodies that are being read from fixed
+// locations, as for a snapshot, and new bodies that nothing references yet. A Hold exists only in
+// memory, and is not safe for concurrent use.
 type Hold struct {
 	log      *Log
 	segments map[uint64]bool // nil after Release
 }
 
-// Hold prevents the removal of segments until Release. It ignores segments that are already gone;
-// reading from those returns an error.
+// Hold prevents the removal of segments until Release is called. It ignores segments that have
+// already been removed; reading from those returns an error.
 func (l *Log) Hold(segments ...uint64) *Hold {
 	h := &Hold{log: l, segments: map[uint64]bool{}}
 	l.mu.Lock()
@@ -48,9 +48,9 @@ func (h *Hold) Release() {
 	h.segments = nil
 }
 
-// Append writes bodies received from another node, holds their segments, and returns their extents
-// in the same order. They become durable with the next Synced Write, even of an empty Batch. After
-// an error, some may remain in the log as garbage.
+// Append writes bodies received from another node, adds their segments to the Hold, and returns
+// their extents in the same order. The bodies become durable with the next Synced Write, even of an
+// empty Batch. After an error, some of them may remain in the log, unused.
 func (h *Hold) Append(bodies [][]byte) ([]Extent, error) {
 	places := make([]Extent, 0, len(bodies))
 	var b Batch
@@ -67,7 +67,7 @@ func (h *Hold) Append(bodies [][]byte) ([]Extent, error) {
 	return places, nil
 }
 
-// fillBodies fills b with the leading bodies, and returns how many it used.
+// fillBodies adds as many of the bodies to b as fit, and returns how many it added.
 func fillBodies(b *Batch, bodies [][]byte) (int, error) {
 	b.Reset()
 	for i, p := range bodies {
@@ -82,8 +82,8 @@ func fillBodies(b *Batch, bodies [][]byte) (int, error) {
 	return len(bodies), nil
 }
 
-// write writes b and appends the extents of its bodies to places. The segment is held before it can
-// be sealed, and therefore before it can be removed.
+// write writes b and appends the extents of its bodies to the given slice. It adds the segment to
+// the Hold before the segment can be sealed, and therefore before it can be removed.
 func (h *Hold) write(b *Batch, places []Extent) ([]Extent, error) {
 	l := h.log
 	l.write.Lock()

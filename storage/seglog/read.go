@@ -83,8 +83,8 @@ func varintSize(v uint64) uint64 {
 }
 
 // adjacentRun returns how many leading slots are uncached and close enough on disk for one read.
-// They must fill at least half of the range, because the entries keep the whole read buffer alive,
-// including the records of other groups between them.
+// Their records must make up at least half of the bytes read, because the entries keep the whole
+// buffer in memory, including the records of other groups between them.
 func adjacentRun(slots []slot) int {
 	first := &slots[0]
 	own := int64(recordHeader) + int64(first.length)
@@ -99,7 +99,7 @@ func adjacentRun(slots []slot) int {
 	return len(slots)
 }
 
-// load reads the entries of slots, which are all in one segment, with one read.
+// load reads the entries for the given slots, which are all in one segment, with a single read.
 func (g *Group) load(ents []*raftpb.Entry, slots []slot, index uint64) error {
 	first, last := &slots[0], &slots[len(slots)-1]
 	s, err := g.log.segment(first.segment)
@@ -146,8 +146,8 @@ func matches(r *record, at *slot, group covey.ShardID, index uint64) error {
 	return nil
 }
 
-// Verify reads the group's entries from the index from, and returns covey.Corrupt for the first
-// checksum mismatch. At startup it is called with the first unapplied index.
+// Verify reads the group's entries, starting at the given index, and returns covey.Corrupt for the
+// first checksum mismatch. At startup it is called with the first unapplied index.
 func (l *Log) Verify(id covey.ShardID, from uint64) error {
 	g := l.Group(id)
 	last, _ := g.LastIndex() // never fails
@@ -171,8 +171,8 @@ func (l *Log) Verify(id covey.ShardID, from uint64) error {
 	return nil
 }
 
-// Place returns the location of an entry's data, with Sum 0. The errors are those of raft.Storage.
-// The location stays valid until its bodies are copied forward and the segment is removed.
+// Place returns the location of an entry's data, without a checksum. The errors are those of
+// raft.Storage. The location stays valid until the segment is removed.
 func (l *Log) Place(id covey.ShardID, index uint64) (Extent, error) {
 	g := l.Group(id)
 	g.mu.RLock()
@@ -204,7 +204,6 @@ func (l *Log) Read(e Extent, p []byte) error {
 	return nil
 }
 
-// segment returns a segment by number, or covey.NotFound.
 func (l *Log) segment(number uint64) (*segment, error) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()

@@ -14,7 +14,7 @@ import (
 // A recovery is the state of Open while it reads the segments.
 type recovery struct {
 	log    *Log
-	first  map[covey.ShardID]uint64 // each group's final index of the entry before the first one kept
+	first  map[covey.ShardID]uint64 // per group: index of the last discarded entry, once all records are applied
 	events []event                  // from the newest segment
 	batch  struct{ from, to int64 } // range of the batch being scanned
 	h      *header                  // of the newest segment
@@ -26,9 +26,9 @@ type event struct {
 	offset int64
 }
 
-// recover rebuilds the in-memory index from disk. It reads the newest segment in full, because it
-// may end in a torn batch. From older segments it reads the footer, and only if they hold entries
-// that are still kept.
+// recover rebuilds the in-memory index from disk. It reads the newest segment in full, because that
+// segment may end in a partly written batch. For older segments it reads the header and, if they
+// hold entries that are still kept, the footer.
 func (l *Log) recover() error {
 	if err := l.cfg.FS.MkdirAll(l.cfg.Dir, 0o700); err != nil {
 		return err
@@ -175,7 +175,7 @@ func (r *recovery) acceptSealed(sc *scanner, end int64) error {
 	s := r.log.newest
 	s.sealed, s.end = true, end
 	r.log.items = nil
-	return sc.file.Sync() // its footer may be in the page cache only
+	return sc.file.Sync() // the footer may not have reached the disk yet
 }
 
 // collect saves a record of the newest segment for replay.
@@ -202,15 +202,16 @@ func (r *recovery) collect(rec *record, payload []byte, off int64) error {
 		return nil
 	}
 	if err != nil {
-		// The checksum matches, so the record was written like this.
+		// The checksum matches, so this is not a torn write: the record was invalid when written.
 		return covey.Errorf(covey.Corrupt, "record at %d: %w", off, err)
 	}
 	r.events = append(r.events, e)
 	return nil
 }
 
-// truncateTail truncates the newest segment where the scan stopped, or at the start of the batch it
-// stopped in. It returns Corrupt instead if those bytes were once known to be durable.
+// truncateTail truncates the newest segment where the scan stopped or, if that is within a batch,
+// at the start of the batch. It returns Corrupt instead if those bytes were once known to be
+// durable.
 func (r *recovery) truncateTail(sc *scanner, cause error) error {
 	l, s, off := r.log, r.log.newest, sc.off
 	synced, zeros, err := sc.syncedBeyond(off)
@@ -222,8 +223,8 @@ func (r *recovery) truncateTail(sc *scanner, cause error) error {
 			"Entries are lost: do not delete the file; replace this node, or restore from a backup if it has the only replica", off, cause, synced)
 	}
 	if off < r.batch.to {
-		// Drop the whole batch. Its hard states come last, and an entry without its term would look
-		// like a lost vote.
+		// Drop the whole batch. Its hard states come last, and an entry whose term is missing from
+		// the hard state would look as if a vote had been lost.
 		off, zeros = r.batch.from, false
 		r.events = slices.DeleteFunc(r.events, func(e event) bool { return e.offset >= off })
 		l.items = slices.DeleteFunc(l.items, func(it item) bool { return int64(it.offset) >= off })
@@ -285,7 +286,7 @@ func (r *recovery) readOlder() error {
 	return nil
 }
 
-// load loads the entries of a sealed segment. next is the header of the following segment.
+// load loads the entries of a sealed segment, given its header and that of the following segment.
 func (r *recovery) load(s *segment, h, next *header) error {
 	s.sealed, s.end = true, s.size
 	r.truncateToHeader(h)
@@ -307,8 +308,8 @@ func (r *recovery) load(s *segment, h, next *header) error {
 	return nil
 }
 
-// needed reports whether the segment before the one with header next can hold an entry that is
-// still kept. Entries above a group's last index in that header were already truncated.
+// needed reports whether a segment may hold an entry that is still kept, given the header of the
+// following segment. Entries above a group's last index in that header were already truncated.
 func (r *recovery) needed(next *header) bool {
 	for i := range next.groups {
 		if g := &next.groups[i]; g.last > r.first[g.group] {
@@ -328,9 +329,10 @@ func (r *recovery) truncateToHeader(h *header) {
 	}
 }
 
-// restore adds an entry found in a segment. It skips an entry that would leave a gap: such an entry
-// was truncated later, together with its predecessors, whose segment may have been removed. If that
-// is not the case, replay reports the missing entries.
+// restore adds an entry found in a segment. It skips an entry that would leave a gap in the
+// indexes. Normally such an entry was later truncated along with the entries before it, whose
+// segment has since been removed. If instead entries were really lost, recovery.replay reports
+// them.
 func (g *Group) restore(segment uint64, it *item) {
 	g.truncateLocked(it.index)
 	if it.index > g.prev.index && it.index == g.last()+1 {

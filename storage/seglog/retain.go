@@ -16,15 +16,15 @@ type SegmentInfo struct {
 	Needed bool  // holds an entry that a group needs for recovery or keeps for followers
 	Held   bool  // protected by a Hold
 
-	Lacked bool  // Needed for a member that lacks its entries, so a checkpoint will not free it
-	Header int64 // bytes of Size before the first record
+	Lacked bool  // kept because a follower may lack its entries, so a checkpoint will not free it
+	Header int64 // size of the segment header, which is included in Size
 	Spare  int64 // bytes allocated beyond Size, if it is not sealed
 }
 
-// Applied records that the group's database has a durable checkpoint covering the entries up to
-// index. Those entries are discarded and FirstIndex advances, except that a group with other
-// members keeps Config.Keep bytes of them. The index is clamped to the last entry and never moves
-// backwards.
+// Applied records that the group's database has a durable checkpoint covering the entries up to the
+// given index. Those entries are discarded and FirstIndex advances, except that a group with
+// several members keeps the newest Config.Keep bytes of them. The index is clamped to the last
+// entry and never moves backwards.
 func (l *Log) Applied(id covey.ShardID, index uint64) {
 	g := l.Group(id)
 	g.mu.Lock()
@@ -47,12 +47,12 @@ func (l *Log) Applied(id covey.ShardID, index uint64) {
 	g.compactLocked(drop)
 }
 
-// SetReplicated records that every member of the group has stored the entries up to index, so that
-// no segment is kept for followers because of them. The index may decrease, for example when a
-// member is added. It is not stored, and is 0 after Open.
+// SetReplicated records that every member of the group has stored the entries up to the given
+// index, so they need not be kept for followers. The index may decrease, for example when a member
+// is added. It is not stored, and is 0 after Open.
 func (g *Group) SetReplicated(index uint64) { g.replicated.Store(index) }
 
-// Replicated returns the index of the last SetReplicated.
+// Replicated returns the index that was last passed to SetReplicated.
 func (g *Group) Replicated() uint64 { return g.replicated.Load() }
 
 // mayBeMissing reports whether another member may lack the entry at index.
@@ -83,7 +83,7 @@ func (l *Log) Segments() []SegmentInfo {
 	}
 	l.mu.RUnlock()
 	groups := l.Groups()
-	// Limit the age of kept segments, or an idle group would pin old ones forever.
+	// Limit how far back segments are kept for followers, or an idle group would keep them forever.
 	keep := max(l.keep.Load(), 0) * int64(len(groups))
 	newer := int64(0) // bytes in later segments
 	for i := len(infos) - 1; i >= 0; i-- {
@@ -100,7 +100,8 @@ func (l *Log) Segments() []SegmentInfo {
 	return infos
 }
 
-// Unapplied returns the groups that have entries in a segment that Applied does not cover yet.
+// Unapplied returns the groups that have entries in a segment beyond their last checkpoint (see
+// Applied).
 func (l *Log) Unapplied(segment uint64) []covey.ShardID {
 	return slices.DeleteFunc(l.Groups(), func(id covey.ShardID) bool {
 		g := l.Group(id)
@@ -129,9 +130,9 @@ func (g *Group) within(segment uint64) (from, to uint64) {
 	return g.prev.index + uint64(i), g.prev.index + uint64(j)
 }
 
-// Remove deletes a segment, including entries that are only kept for followers. The caller must
-// ensure that no body in it is still referenced. Remove returns covey.InUse if the segment is the
-// newest, has an unapplied entry, or is protected by a Hold. Concurrent reads either succeed or
+// Remove deletes a segment, even if it has entries that are being kept for followers. The caller
+// must ensure that no body in it is still referenced. Remove returns covey.InUse if the segment is
+// the newest, has an unapplied entry, or is protected by a Hold. Concurrent reads either succeed or
 // return covey.NotFound.
 //
 // When Remove returns nil, the deletion is durable. After an error the segment may or may not
@@ -168,7 +169,7 @@ func (l *Log) Remove(number uint64) error {
 	return nil
 }
 
-// checkNotHeld returns InUse if a segment is held. Remove calls it before discarding entries.
+// checkNotHeld returns InUse if a Hold protects a segment.
 func (l *Log) checkNotHeld(number uint64) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -182,7 +183,7 @@ func (l *Log) checkNotHeldLocked(number uint64) error {
 	return nil
 }
 
-// unlist removes a segment from the list, unless it has been held in the meantime.
+// unlist removes a segment from l.segments, unless a Hold was placed on it in the meantime.
 func (l *Log) unlist(s *segment) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

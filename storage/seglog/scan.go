@@ -10,7 +10,6 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// errEnd means that the scan has reached the end of the records.
 var errEnd = errors.New("end of records")
 
 // A scanner reads a segment's records in order, through a sliding buffer.
@@ -71,9 +70,9 @@ func (s *scanner) head() (record, error) {
 	return r, nil
 }
 
-// next is like head, but also verifies the payload and advances past the record. It returns the
-// payload only for small records other than entries and body copies. With errPayloadChecksum it
-// returns the record too, and does not advance.
+// next is like the head method, but also verifies the payload and advances past the record. It
+// returns the payload only for small records other than entries and body copies. If the error is
+// errPayloadChecksum, it still returns the record, but does not advance.
 func (s *scanner) next() (record, []byte, error) {
 	r, err := s.head()
 	if err != nil {
@@ -106,9 +105,9 @@ func (s *scanner) next() (record, []byte, error) {
 	return r, payload, nil
 }
 
-// syncedBeyond searches the rest of the file after off, where a scan stopped, for records that
-// state how much of the segment was durable. It returns the highest such offset, and whether the
-// rest is all zeros.
+// syncedBeyond searches the file, from the offset at which a scan stopped, for records that state
+// how much of the segment was durable. It returns the highest durable length that it finds, and
+// whether the rest of the file is all zeros.
 func (s *scanner) syncedBeyond(off int64) (furthest int64, zeros bool, err error) {
 	zeros = true
 	for at := off; at < s.size; {

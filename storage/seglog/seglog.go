@@ -2,11 +2,12 @@
 // Message bodies stay in the log for as long as they are referenced. format.go describes the
 // format, and DESIGN.md the design.
 //
-// A Log knows nothing about consensus or mail. It provides a raft.Storage for each group, writes a
-// batch of changes for many groups with one write and one fsync, and reports where an entry's bytes
-// are stored. Space is reclaimed in whole segments: the caller moves live bodies forward with
-// CopyBodies, reports its checkpoints with Applied, and calls Remove. A Hold protects segments that
-// are being read, or filled with bodies from another node.
+// A Log has no consensus or mail logic. It provides a raft.Storage for each group, stores a batch
+// of changes for many groups with one write and one fsync, and reports where an entry's bytes are
+// stored. Writes go to the "active" segment; full segments are "sealed". Space is reclaimed in
+// whole segments: the caller copies live bodies to the active segment with CopyBodies, reports its
+// checkpoints with Applied, and calls Remove. A Hold protects segments that are being read, or are
+// being filled with bodies from another node.
 //
 // Limits: 256 MiB per entry, 1 GiB per batch, 2 GiB per segment, 65,536 groups.
 package seglog
@@ -30,15 +31,15 @@ import (
 // A Config configures a Log. Only Dir is required.
 //
 // Keep is how many bytes of applied entries a group with several members keeps for lagging
-// followers. They are dropped earlier once the log has grown by Keep for every group. An entry
-// counts as at least 1 KiB, which limits the in-memory index to 40 bytes per KiB.
+// followers. Entries may be dropped sooner, once the log has grown past them by Keep times the
+// number of groups. An entry counts as at least 1 KiB, which limits the index to 40 bytes per KiB.
 type Config struct {
 	Dir         string       // created if missing
-	FS          durable.FS   // nil: the operating system's
-	SegmentSize int64        // 4 KiB to 1 GiB; 0: 64 MiB
-	Keep        int64        // see below; 0: 256 MiB, negative: none
-	CacheBytes  int64        // size of the cache of recent entries, across all groups; 0: 32 MiB, negative: none
-	Logger      *slog.Logger // nil: no logging
+	FS          durable.FS   // the default is the operating system's
+	SegmentSize int64        // 4 KiB to 1 GiB; the default is 64 MiB
+	Keep        int64        // see above; the default is 256 MiB, and a negative value keeps nothing
+	CacheBytes  int64        // cache of recent entries of all groups; the default is 32 MiB, and a negative value disables it
+	Logger      *slog.Logger // optional
 }
 
 func (c *Config) validate() error {
@@ -136,8 +137,8 @@ func (l *Log) Groups() []covey.ShardID {
 // returns that error. Reads still work.
 func (l *Log) Failed() <-chan struct{} { return l.failed }
 
-// Err returns nil if the log accepts writes. Otherwise it returns the error announced by Failed, or
-// covey.Unavailable after Close.
+// Err returns nil if the log accepts writes. Otherwise it returns the error that disabled writing,
+// or covey.Unavailable after Close.
 func (l *Log) Err() error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -206,7 +207,7 @@ type Extent struct {
 	Segment uint64 // number of the segment file
 	Offset  uint32 // of the first byte, from the start of the file
 	Length  uint32 // in bytes
-	Sum     uint32 // CRC32C (Castagnoli) of the bytes; 0 if unknown, and then not checked
+	Sum     uint32 // CRC32C (Castagnoli) of the bytes; 0 means unknown, and disables the check
 }
 
 // A Command is a committed command of a Raft group and its location in the log.

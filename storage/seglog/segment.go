@@ -26,7 +26,7 @@ type segment struct {
 	size   int64 // of the file
 	sealed bool
 
-	marked int64 // end of the last sync marker
+	marked int64 // end of the last sync marker; see writeSyncMarker
 
 	file durable.File // nil if not open; guarded by files.mu
 }
@@ -52,8 +52,8 @@ func parseSegmentName(name string) (uint64, bool) {
 	return n, err == nil && n > 0 && segmentName(n) == name
 }
 
-// open returns the segment's file. The file may be closed at any time to make room for another; a
-// read then returns fs.ErrClosed, and the caller calls open again.
+// open returns the segment's file. The file may be closed at any time to stay within maxOpen; a
+// read then returns fs.ErrClosed, and the caller must call open again.
 func (l *Log) open(s *segment) (durable.File, error) {
 	l.files.mu.Lock()
 	defer l.files.mu.Unlock()
@@ -94,7 +94,6 @@ func (fs *files) addLocked(s *segment) {
 	}
 }
 
-// drop closes a segment's file.
 func (fs *files) drop(s *segment) {
 	fs.pin(s)
 	fs.mu.Lock()
@@ -175,8 +174,8 @@ func (l *Log) readItems(s *segment, next *header) ([]item, error) {
 	return scanItems(f, s, end)
 }
 
-// readFooter reads a sealed segment's footer. end is the end of the records, or 0 if the trailer is
-// corrupt too.
+// readFooter reads a sealed segment's footer. It also returns the offset at which the records end,
+// even if the footer is corrupt, or 0 if the trailer is corrupt.
 func readFooter(f durable.File, s *segment) (end int64, items []item, err error) {
 	sc, err := newScanner(f, s.salt, s.size-recordHeader)
 	if err != nil {
@@ -209,8 +208,8 @@ func readFooter(f durable.File, s *segment) (end int64, items []item, err error)
 	return end, items, err
 }
 
-// scanItems lists a segment's entry records by reading all record headers up to end, or up to the
-// footer if end is 0.
+// scanItems lists a segment's entry records by reading all record headers up to the given offset,
+// or up to the footer if that offset is 0.
 func scanItems(f durable.File, s *segment, end int64) ([]item, error) {
 	sc, err := newScanner(f, s.salt, s.start)
 	if err != nil {

@@ -26,11 +26,11 @@ const (
 // everything before it are on stable storage, so an empty Synced batch flushes earlier Buffered
 // writes.
 //
-// On a full disk Write returns covey.DiskFull, and the same batch may be retried. For a batch that
-// does not fit its groups' logs (a gap in the indexes, an entry below the first) it returns
-// covey.Invalid or covey.TooBig. In these cases nothing is written. Any other error, above all a
-// failed fsync, permanently disables writing: this and all later calls return it, with kind
-// covey.Internal.
+// On a full disk Write returns covey.DiskFull, and the same batch may be retried. It returns
+// covey.Invalid if the batch leaves a gap in a group's indexes or has an entry below FirstIndex,
+// and covey.TooBig if it exceeds a size limit. In these cases nothing is written. Any other error,
+// such as a failed fsync, permanently disables writing: this and all later calls return it, with
+// kind covey.Internal.
 func (l *Log) Write(b *Batch, sync Durability) error {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -137,8 +137,8 @@ func (l *Log) sync() error {
 	return nil
 }
 
-// writeSyncMarker syncs the log, then writes and syncs an empty batch that records the durable
-// length. Recovery can then distinguish corruption before it from a torn tail.
+// writeSyncMarker syncs the log, then writes and syncs a marker: an empty batch that records the
+// durable length. Recovery can then tell corruption before the marker from a torn write.
 func (l *Log) writeSyncMarker() error {
 	if err := l.sync(); err != nil {
 		return err
@@ -180,7 +180,6 @@ func (l *Log) reserve(n int64) error {
 	return nil
 }
 
-// setSize records the size of a segment's file. The caller holds l.write.
 func (l *Log) setSize(s *segment, size int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -225,7 +224,7 @@ func (l *Log) startSegment(n int64) error {
 	}
 	s, err := l.create(&h, l.cfg.SegmentSize)
 	if durable.IsFull(err) {
-		// Even a small segment allows messages to be deleted.
+		// Fall back to a small segment, so that messages can still be deleted to free space.
 		s, err = l.create(&h, n)
 	}
 	switch {
@@ -247,7 +246,7 @@ func (l *Log) startSegment(n int64) error {
 	return nil
 }
 
-// create creates a segment file with a new salt and size bytes allocated after the header.
+// create creates a segment file with a new salt, and allocates the given size after the header.
 func (l *Log) create(h *header, size int64) (*segment, error) {
 	var err error
 	if h.salt, err = newSalt(); err != nil {
@@ -266,7 +265,7 @@ func (l *Log) create(h *header, size int64) (*segment, error) {
 	return &segment{number: h.number, salt: h.salt, start: n, end: n, size: n + size, file: f}, nil
 }
 
-// finish allocates a new segment's blocks, writes its header, and then renames it.
+// finish allocates a new segment's blocks, writes its header, and gives the file its final name.
 func (l *Log) finish(f durable.File, name string, head []byte, size int64) error {
 	if err := f.Allocate(size); err != nil {
 		return err
@@ -283,7 +282,6 @@ func (l *Log) finish(f durable.File, name string, head []byte, size int64) error
 	return l.cfg.FS.SyncDir(l.cfg.Dir)
 }
 
-// discard deletes a file if it exists.
 func (l *Log) discard(name string) error {
 	if err := l.cfg.FS.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

@@ -14,7 +14,6 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A filtersHandler serves the filter settings.
 type filtersHandler struct{ *request }
 
 // A filtersPage is the data for the list of filters.
@@ -176,7 +175,7 @@ func describeRule(n int, r *rules.Rule, folders []folderChoice) filterRow {
 		actions = append(actions, "keep in Inbox")
 	}
 	if r.GoOn {
-		actions = append(actions, "continue with the next filter")
+		actions = append(actions, "also run later filters")
 	}
 	row.Actions = strings.Join(actions, ", ")
 	return row
@@ -297,7 +296,7 @@ func (v filtersHandler) parseRule() (r rules.Rule, err error) {
 	return r, err
 }
 
-// applyFilters runs filters on the Inbox and reports the result in a notice that starts with done.
+// applyFilters runs filters on the Inbox and shows a notice. The done parameter is its prefix.
 func (v filtersHandler) applyFilters(set rules.Set, done string) error {
 	matched, err := v.user().ApplyFilters(v.r.Context(), set)
 	if err != nil {

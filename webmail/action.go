@@ -15,7 +15,7 @@ import (
 
 const (
 	maxForm          = 2 << 20 // total bytes of a form's text fields
-	maxUncheckedUIDs = 5000    // larger selections are first intersected with the folder's contents
+	maxUncheckedUIDs = 5000    // a larger selection is first reduced to the UIDs that exist
 )
 
 // An action is a move or flag change that can be applied to selected messages.
@@ -37,7 +37,7 @@ var actions = map[string]action{
 }
 
 // skips reports whether the action is unavailable in a folder with the given special use. Such a
-// folder's page has no button for the action, and its messages are skipped in search results.
+// folder has no button for the action, and acting on search results skips its messages.
 func (a action) skips(use storage.SpecialUse) bool {
 	return use == storage.Drafts && (a.to == storage.Archive || a.to == storage.Junk) || use == storage.Sent && a.to == storage.Junk
 }
@@ -76,7 +76,7 @@ func (v listHandler) applyAction() error {
 			n.Text += " Scheduled sending was canceled."
 		}
 	}
-	if !s.since.IsZero() { // show the unprocessed messages as a new search
+	if !s.since.IsZero() { // the search timed out; show a new search for the messages that it did not reach
 		day := s.since.In(v.renderer().zone).AddDate(0, 0, 1).Format(time.DateOnly)
 		n.Text = strings.TrimSpace(n.Text + " The search timed out before reaching the older messages shown below.")
 		next = href("/search", "q", "before:"+day+" "+form.Get("q"))
@@ -155,7 +155,7 @@ func (s *selection) setFlags(a action) error {
 	})
 }
 
-// moveParts moves messages, and returns a notice that reports how many were moved and offers Undo.
+// moveParts moves each folderSelection. The notice reports the number of messages and offers Undo.
 func (v listHandler) moveParts(parts []folderSelection, pastTense string) (n notice, err error) {
 	moved := 0
 	err = forEachPart(parts, func(p folderSelection) error {
@@ -199,7 +199,6 @@ func (s *selection) deletePermanently() (notice, error) {
 	return notice{Text: messageCount(deleted) + " permanently deleted."}, err
 }
 
-// messageCount returns a phrase such as "1 message" or "2 messages".
 func messageCount(n int) string {
 	if n == 1 {
 		return "1 message"

@@ -18,8 +18,8 @@ import (
 var assets embed.FS
 
 // assetPath is the URL prefix of static files. The query string of each URL is a hash of the file's
-// content. A node that does not recognize the hash forwards the request to the leader node, which
-// rendered the page. This way a page gets matching files even during a rolling upgrade.
+// content. A node that does not recognize the hash forwards the request to the user's leader node,
+// which rendered the page. This way a page gets matching files even during a rolling upgrade.
 const assetPath = "/static/"
 
 func (s *Server) serveAsset(w http.ResponseWriter, r *http.Request) {

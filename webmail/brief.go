@@ -10,8 +10,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A brief holds the few fields that are shown for a message in a list or when it is collapsed. It
-// copies them so that the much larger summary can be freed: a page holds up to a thousand briefs.
+// A brief holds the few fields shown for a message in a list or when it is collapsed. They are
+// copied from the much larger message.Summary so that it can be freed; pages hold many briefs.
 type brief struct {
 	conversation.Header
 	msg              storage.Message // without its summary

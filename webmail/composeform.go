@@ -15,7 +15,7 @@ import (
 const (
 	maxFormParts  = 4*submission.MaxFiles + 100 // each attachment can appear in the "file", "keep" and "had" fields
 	maxPartHeader = 64 << 10                    // bytes in the header of a form part; mime/multipart would accept 10 MiB
-	maxReference  = 4 << 10                     // bytes in a field that names a message, a page or a file
+	maxReference  = 4 << 10                     // bytes in a field that refers to a message, a page or a file
 )
 
 var errBadDraftID = covey.Errorf(covey.Invalid, "missing or invalid draft ID")
@@ -27,7 +27,7 @@ type composeForm struct {
 	postedID  string // the draft ID in the request
 	next      string // the page to return to
 	generated bool   // Covey generated the message, so undo deletes it instead of reopening it
-	formatted string // the HTML that the page started with, if the user keeps its formatting
+	formatted string // the HTML that the editor started with, if the user chose to keep its formatting
 
 	body        *meteredBody
 	parts       *multipart.Reader
@@ -170,7 +170,7 @@ func (f *composeForm) files(yield func(submission.File) error) error {
 	return nil
 }
 
-// nextPart returns the next part of the form, within the limits on the number of parts and on their headers.
+// nextPart returns the next part of the form. It enforces maxFormParts and maxPartHeader.
 func (f *composeForm) nextPart() (*multipart.Part, error) {
 	if f.current != nil {
 		if _, err := io.Copy(io.Discard, f.current); err != nil {

@@ -57,7 +57,7 @@ func (p *composePage) Rich() template.HTML {
 	return p.Editable(p.HTML)
 }
 
-// Editable returns sanitized HTML with image URLs that the browser can load.
+// Editable rewrites the image URLs in sanitized HTML so that the browser can load them.
 func (p *composePage) Editable(rich string) template.HTML {
 	prefix := href(submission.ImagePath, "letter", p.ID, "draft", decimal(p.UID), "answers", p.Original) + "&id="
 	if strings.Count(rich, "<img ")*len(prefix) > submission.MaxHTML { // full URLs would make the page too large; the editor hides the images, but they are still sent

@@ -15,7 +15,6 @@ import (
 	"github.com/covey-mail/covey/webmail/vcard"
 )
 
-// A contactsHandler serves the contacts page and address suggestions.
 type contactsHandler struct{ *request }
 
 type contactsPage struct {
@@ -23,7 +22,7 @@ type contactsPage struct {
 	Total    int
 	Find     string // the search text
 	Edit     account.Contact
-	Problem  string // why Edit was not saved
+	Problem  string // why the contact in Edit was not saved
 }
 
 // showContacts lists the contacts, with a form for editing one or adding a new one.

@@ -34,8 +34,8 @@ func newFolderView(v *request, view *mailbox.View) (*folderView, error) {
 	return &folderView{v: v, view: view, list: list, box: view.Mailbox()}, err
 }
 
-// rows builds one list row per conversation. heads holds the message that represents each
-// conversation in the list. params are added to the rows' URLs.
+// rows builds one list row per conversation. Each conversation is given by its head, the message
+// that represents it in the list. The params are added to the rows' URLs.
 func (s *folderView) rows(heads []storage.Message, params ...string) ([]row, error) {
 	var members []storage.Member
 	threads, locations := make([]*conversation.Thread, len(heads)), make([]storage.Located, len(heads))
@@ -61,7 +61,7 @@ func (s *folderView) rows(heads []storage.Message, params ...string) ([]row, err
 	rows := make([]row, 0, len(heads))
 	for i, t := range threads {
 		r, ok := headRows[locations[i]]
-		if !ok { // just deleted
+		if !ok { // the message has just been deleted
 			continue
 		}
 		r.UIDs, r.Unread, r.Flagged = t.UIDs, t.Unread, t.Flagged
@@ -128,7 +128,7 @@ func shortName(name string) string {
 	return first
 }
 
-// use returns the likely special use of a folder.
+// use returns a folder's special use, such as Sent, which may be guessed from its name.
 func (s *folderView) use(id covey.MailboxID) storage.SpecialUse { return s.list.Use(id) }
 
 // isFromUser reports whether the user wrote a message.

@@ -16,7 +16,8 @@ type draftHandler struct{ *request }
 
 func (v *request) drafts() draftHandler { return draftHandler{v} }
 
-// draftIDHeader is the response header that gives the page's JavaScript a forked draft's new ID.
+// draftIDHeader is the response header that gives the page's JavaScript a draft's new ID. A draft
+// is forked (saved under a new ID) if another tab has changed it.
 const draftIDHeader = "Covey-Letter"
 
 // reportFork sets draftIDHeader if the ID of f has changed since the form was posted.
@@ -26,7 +27,6 @@ func (v draftHandler) reportFork(f *composeForm) {
 	}
 }
 
-// save handles the "Save draft" button.
 func (v draftHandler) save() error {
 	return v.saveThen(func(f *composeForm, saved submission.Saved) {
 		text := "Draft saved."
@@ -88,7 +88,7 @@ func (v draftHandler) autosave() error {
 	return nil
 }
 
-// flushRequested flushes an autosave. The page requests this when the user pauses or leaves.
+// flushRequested stores an autosave in Drafts. The page calls it when the user pauses or leaves.
 func (v draftHandler) flushRequested() error {
 	v.wantsJSON = true
 	if err := v.parseForm(); err != nil {
@@ -103,7 +103,8 @@ func (v draftHandler) flushRequested() error {
 	return nil
 }
 
-// flushBeforeList flushes all autosaves if folder is Drafts. If one fails, the page shows a warning.
+// flushBeforeList stores all autosaves as messages if the folder being listed is Drafts. If one
+// cannot be stored, the page shows a warning.
 func (v draftHandler) flushBeforeList(folder string) error {
 	if folder == storage.Inbox {
 		return nil

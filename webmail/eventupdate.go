@@ -21,7 +21,7 @@ const (
 	maxEventScan        = 1000    // summaries read per folder
 	maxCalendarMessages = 100     // messages whose calendars are parsed, newest first
 	maxCalendarBytes    = 2 << 20 // total size of those calendars
-	maxVersions         = 2000    // total events in them
+	maxVersions         = 2000    // total events in those calendars
 )
 
 // An eventVersion is an event as it appears in one message.

@@ -139,7 +139,7 @@ func (v folderHandler) pageOfFolders(list []folder, find string) (part []folder,
 // maxNameComponent is the maximum length of one component of a folder name, in bytes.
 const maxNameComponent = storage.MaxLevelLength
 
-// changeFolder creates, renames, empties, deletes or marks as read a folder. It is idempotent.
+// changeFolder creates, renames, empties or deletes a folder, or marks it read. It is idempotent.
 func (v folderHandler) changeFolder() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -229,7 +229,7 @@ func folderName(typed string) (string, error) {
 	levels := strings.Split(typed, "/")
 	for i, level := range levels {
 		level = strings.Map(func(c rune) rune {
-			if c == '\u200b' || c == '\u2060' || c == '\ufeff' { // textclean.Line removes the others
+			if c == '\u200b' || c == '\u2060' || c == '\ufeff' { // textclean.Line removes the other invisible characters
 				return -1
 			}
 			return c
@@ -360,7 +360,7 @@ func (c *folderChange) empty() (notice, error) {
 			return notice{}, err
 		}
 	}
-	lost.messages += int(uidset.Count(uids)) - int(f.Messages) // newer messages were kept
+	lost.messages += int(uidset.Count(uids)) - int(f.Messages) // messages newer than the page were not deleted
 	if f.Name == trash {
 		err = c.deleteTree(c.v.r.Context(), c.descendants(trash))
 	}
@@ -394,8 +394,8 @@ func (c *folderChange) open() (view *mailbox.View, uids []storage.UIDRange, err 
 	return view, uids, nil
 }
 
-// uidsUpTo returns the messages in view with UIDs up to lastUID. box is the folder's ID when the page
-// was rendered; "" or "0" means that no ID had been assigned yet.
+// uidsUpTo returns the messages in view with UIDs up to lastUID. It fails if the folder's ID is no
+// longer box, the ID on the rendered page. A box of "" or "0" means that it had no ID yet.
 func uidsUpTo(view *mailbox.View, box, lastUID string) ([]storage.UIDRange, error) {
 	if current := strconv.FormatUint(uint64(view.Mailbox().ID), 10); box != "" && box != "0" && box != current {
 		return nil, covey.Errorf(covey.Conflict, "the folder was replaced by another with the same name")

@@ -62,7 +62,7 @@ func (v *request) mailboxes() ([]mailbox.Folder, error) {
 	return v.folderCache, nil
 }
 
-// sidebar returns the sidebar entries. here is the name of the current folder, if any.
+// sidebar returns the sidebar entries. The here parameter names the current folder, if any.
 func (v *request) sidebar(here string) ([]folder, error) {
 	all, err := v.mailboxes()
 	if err != nil {

@@ -27,7 +27,7 @@ type invitation struct {
 	Details    template.HTML // often includes the meeting link
 	Organizer  person
 	Guests     []string
-	File       attachment   // has no URL if the event cannot be added to a calendar
+	File       attachment   // the .ics file; has no URL if the event cannot be added to a calendar
 	Update     *eventUpdate // set if a later message changed the event
 	RSVP       *rsvpPrompt  // nil if no response is expected
 }

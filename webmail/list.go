@@ -25,7 +25,7 @@ const pageRows = 50
 type listPage struct {
 	Folder             string
 	Label              string
-	Use                string    // inbox, drafts, sent, archive, junk, trash, or empty
+	Use                string    // the folder's special use: inbox, drafts, sent, archive, junk, trash, or empty
 	Box                uint64    // folder ID
 	LastUID            covey.UID // highest UID when the page was rendered
 	Rows               []row
@@ -52,7 +52,7 @@ type row struct {
 	Flagged  bool
 	Answered bool
 	Files    bool
-	Badge    string // the folder in search results, or the scheduled status in Sent
+	Badge    string // in search results, the folder's label; in Sent, "Scheduled" if not yet sent
 }
 
 // showList shows one page of a folder. The "before" and "after" parameters select the page by UID;
@@ -141,7 +141,7 @@ var useNames = map[storage.SpecialUse]string{
 	storage.Drafts: "drafts", storage.Sent: "sent", storage.Junk: "junk", storage.Trash: "trash", storage.Archive: "archive",
 }
 
-// rowOf builds the row for a message, even if its summary is corrupt. params are added to its URL.
+// rowOf builds the row for a message, even one with a corrupt summary. It adds params to the URL.
 func rowOf(m *storage.Message, box *storage.Mailbox, params ...string) row {
 	r := row{
 		UID: m.UID, UIDs: []storage.UIDRange{{First: m.UID, Last: m.UID}}, URL: messageURL(box.Name, m.UID, params...), Date: m.Date,

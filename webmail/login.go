@@ -23,7 +23,7 @@ type loginPage struct {
 	User   string
 	Next   string // where to go after logging in
 	Reason string // why the last attempt failed
-	Proof  string // token that proves a correct password during the two-factor step; see logon.NeedsCode
+	Proof  string // token that shows that the password was correct, for the two-factor step; see logon.NeedsCode
 }
 
 func (s *Server) showLogin(w http.ResponseWriter, r *http.Request) {

@@ -32,7 +32,7 @@ const (
 // A routeCost is the estimated memory use of one request for a route.
 type routeCost struct {
 	base       int64
-	readsTexts bool // the route converts the text of the messages that it opens
+	readsTexts bool // the route decodes the text parts of the messages that it opens
 }
 
 // costOf returns the memory estimate for an entry in routes.
@@ -107,8 +107,8 @@ func (v *request) reserve(n int64) error {
 	return nil
 }
 
-// reserveFields replaces the memory estimate for a multipart body with the actual size of its text
-// fields, so that a slow upload of attachments does not tie up a large reservation.
+// reserveFields replaces the memory estimate for a multipart body with one based on the actual size
+// of its text fields, so that a slow upload of attachments does not tie up a large reservation.
 func (v *request) reserveFields(text, html int64) error {
 	m := &v.memory
 	m.body = formFactor*text + markupFactor*html
@@ -116,7 +116,7 @@ func (v *request) reserveFields(text, html int64) error {
 	return v.reserve(0)
 }
 
-// reserveMessage reserves the memory to process a message. encoded is its summary's stored size.
+// reserveMessage reserves the memory to process a message, given its summary's encoded size.
 func (v *request) reserveMessage(sum *message.Summary, encoded int) error {
 	n := structureMemory(sum, encoded)
 	if v.memory.readsTexts {
@@ -150,7 +150,7 @@ func headerSizes(p *message.Part) int64 {
 	return n
 }
 
-// shrinkTo returns all but n bytes to the budget.
+// shrinkTo releases all but n bytes of the allowance.
 func (m *allowance) shrinkTo(n int64) {
 	m.held = min(m.held, n)
 	m.reservation.ShrinkTo(n)

@@ -42,15 +42,15 @@ type messageView struct {
 
 	Text        template.HTML // empty if the body is in a frame
 	Frame       string
-	Sandbox     string // sandbox attribute of the frame
+	Sandbox     string // sandbox attribute of the iframe
 	HTML        bool
 	OtherFormat string // URL of the plain text or HTML alternative
 	Remote      int    // number of blocked remote images; -1 if unknown
 	Images      string // URL of this page with remote images shown
 	Trusted     bool   // remote images from this sender are always shown
 
-	Entire    string // URL of the entire text, if it was truncated
-	Encrypted string // see display.Shown
+	Entire    string // URL of the full text; set only if the displayed text is truncated
+	Encrypted string // "PGP" or "S/MIME" if the message is encrypted
 
 	Files       []attachment
 	MoreFiles   int    // number of attachments not listed
@@ -64,7 +64,7 @@ type messageView struct {
 	Here     string // URL of this page, scrolled to this message
 	Dark     bool   // show HTML on a dark background in dark mode
 	Last     bool   // the newest message, which keyboard shortcuts apply to
-	Spam     bool   // remote images are shown only on request
+	Spam     bool   // in Spam, where remote images are never shown automatically
 	Attached bool   // attached to another message, so it cannot be replied to
 
 	Contact string // URL for adding the sender to contacts; empty for the user and for spam
@@ -121,7 +121,7 @@ type attachment struct {
 	View  string // URL of the page that shows an attached message
 }
 
-// messageViews renders the messages of a conversation. requested is the one named in the URL.
+// messageViews renders the messages of a conversation; requested is the message in the page's URL.
 func (s *folderView) messageViews(list []*brief, requested *brief) ([]messageView, error) {
 	r := s.v.r
 	target := r.FormValue("at")
@@ -234,8 +234,8 @@ func (s *messageView) setAuthor(h *message.Envelope, received time.Time) {
 	}
 }
 
-// fill adds the body and details to a messageView created by outline. It returns errOverBudget if
-// the message does not fit in the page's budget and required is false.
+// fill adds the body and details to a messageView created by outline. Unless the required flag is
+// set, it returns errOverBudget if the message does not fit in the page's budget.
 func (p *threadRenderer) fill(out *messageView, msg *brief, required bool) error {
 	b := bodyRenderer{threadRenderer: p, brief: msg, out: out}
 	var want display.Want
@@ -278,7 +278,7 @@ func (b *bodyRenderer) load(want display.Want, required bool) (header []byte, er
 	if err != nil {
 		return nil, err
 	}
-	b.budget.input -= summaryWeight * int64(encoded) // already spent, even if the rest does not fit
+	b.budget.input -= summaryWeight * int64(encoded) // the summary has been decoded, so charge for it even if the rest does not fit
 	if err := b.budget.spend(structureCost(sum), required); err != nil {
 		return nil, err
 	}

@@ -13,8 +13,8 @@ import (
 type notice struct {
 	Text    string
 	Undo    []undoMove    `json:",omitempty"`
-	Sent    *undoOffer    `json:",omitempty"` // Undo cancels this message
-	Renamed *folderRename `json:",omitempty"` // Undo performs this rename
+	Sent    *undoOffer    `json:",omitempty"` // a just-sent message, which Undo cancels
+	Renamed *folderRename `json:",omitempty"` // the rename that Undo performs to restore a folder
 }
 
 // A folderRename holds the current and the new name of a folder.
@@ -44,7 +44,7 @@ func (v *request) flash(n notice) {
 	v.setNoticeCookie(base64.RawURLEncoding.EncodeToString(b), 60)
 }
 
-// setNoticeCookie sets the notice cookie. A lifetime of -1 seconds deletes it.
+// setNoticeCookie sets the notice cookie, or deletes it if seconds is -1.
 func (v *request) setNoticeCookie(value string, seconds int) {
 	http.SetCookie(v.w, &http.Cookie{
 		Name: noticeCookie, Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, Secure: v.client.TLS, SameSite: http.SameSiteStrictMode,

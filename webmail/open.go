@@ -63,7 +63,7 @@ func unwrapAll(sum *message.Summary, src message.Source) (*message.Summary, mess
 	return unwrap.All(sum, src)
 }
 
-// openRaw is like open but does not unwrap the message.
+// openRaw is like request.open but does not unwrap the message.
 func (v *request) openRaw(folder string, uid covey.UID) (*openMessage, error) {
 	o, err := v.mail.OpenMessage(v.r.Context(), folder, uid)
 	if err != nil {
@@ -72,7 +72,7 @@ func (v *request) openRaw(folder string, uid covey.UID) (*openMessage, error) {
 	return &openMessage{o.View, o.Message, o.Summary, o.Source}, nil
 }
 
-// openRequested calls open for the message named by the request's "folder" and "uid" parameters.
+// openRequested opens the message identified by the request's "folder" and "uid" parameters.
 func (v *request) openRequested() (*openMessage, error) {
 	uid, err := v.uidParam("uid")
 	if err != nil {
@@ -99,8 +99,8 @@ func (v *request) openUnwrapped() (*openMessage, error) {
 	return v.unwrap(o, unwrapAll)
 }
 
-// messageLink returns a URL for the requested message with the given path. change lists parameter
-// names and new values; an empty value removes the parameter.
+// messageLink returns the given path with the request's message parameters. The change arguments
+// are pairs of a parameter name and its new value; an empty value removes the parameter.
 func (v *request) messageLink(path string, change ...string) string {
 	q := make(url.Values)
 	for _, name := range []string{"folder", "uid", "top", "q", "after", "row", "at", "in", "as", "images", "skip", "files"} {

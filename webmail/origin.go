@@ -21,7 +21,7 @@ type origin struct {
 // unauthenticated sender uses a local address. It appears above smtpd's Received field.
 const forgedMark = "auth=none (sent without log"
 
-// originOf reads the origin from a message's envelope and header.
+// originOf determines the origin of a message from its parsed and raw header.
 func originOf(e *message.Envelope, header []byte) origin {
 	var o origin
 	received, resent := false, false
@@ -29,7 +29,7 @@ func originOf(e *message.Envelope, header []byte) origin {
 		switch {
 		case strings.EqualFold(name, "Received"):
 			received = true
-		case strings.EqualFold(name, "Authentication-Results") && !received: // later fields are from earlier hops
+		case strings.EqualFold(name, "Authentication-Results") && !received: // fields below a Received field come from earlier hops
 			o.Forged = o.Forged || strings.Contains(field, forgedMark)
 		case strings.EqualFold(name, "Resent-From") && !resent:
 			resent = true

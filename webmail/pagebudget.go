@@ -14,16 +14,16 @@ import (
 const (
 	maxPageInput      = 4 << 20   // message data converted by the page and its frames
 	maxPageMarkup     = 3 << 20   // HTML generated from messages; a longer text goes into a frame
-	maxCollapsedBytes = 256 << 10 // collapsed messages converted before the user expands them
+	maxCollapsedBytes = 256 << 10 // collapsed messages that are rendered in advance; the rest load when expanded
 
 	maxListedFiles    = 500     // attachments listed per message; a link leads to the rest
 	maxEventCardBytes = 1 << 20 // calendar data per message that is shown as cards
 	maxDataURL        = 64 << 10
 	maxPageQuery      = 16 << 10 // the request's query string, which is copied into most links on the page
 
-	streamedShare = 8 // divisor for the cost of images and containers, which are only copied or scanned
-	summaryWeight = 8 // multiplier for the cost of a summary, which decodes to a much larger tree
-	markupCopies  = 4 // copies of generated HTML, in its own buffer and the template's
+	streamedShare = 8 // images and containers count 1/8 of their size, since they are only copied or scanned
+	summaryWeight = 8 // a summary counts 8 times its size, since it decodes to a much larger tree
+	markupCopies  = 4 // copies of the generated HTML that are in memory while a page is rendered
 )
 
 // A pageBudget tracks the remaining limits of a conversation page. Its values can go negative.
@@ -36,7 +36,7 @@ func newPageBudget() pageBudget {
 // errOverBudget means that a message or its text does not fit on the page.
 var errOverBudget = errors.New("page budget exceeded")
 
-// spend charges n input bytes to the budget. If required is set, it may overdraw the budget.
+// spend charges n input bytes to the budget. A required message is allowed to overdraw it.
 func (b *pageBudget) spend(n int64, required bool) error {
 	if !required && (n > b.input || b.markup <= 0) {
 		return errOverBudget

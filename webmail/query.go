@@ -81,8 +81,8 @@ func parseQuery(s string, now time.Time, isOwn func(covey.Address) bool) (*query
 	return &query{match, p.folders}, nil
 }
 
-// group parses terms until it reaches end (a closing bracket) or the input runs out. field is the
-// default header field for text terms.
+// group parses terms up to the closing bracket given in end, or until the input runs out. Text
+// terms without an operator search the given header field, if any.
 func (p *parser) group(end, field string) (*search.Query, error) {
 	var terms []*search.Query
 	for or := false; ; {
@@ -95,7 +95,7 @@ func (p *parser) group(end, field string) (*search.Query, error) {
 			p.rest, or = after, true
 			continue
 		}
-		if after, ok := strings.CutPrefix(p.rest, "AND "); ok && len(terms) > 0 { // implied anyway
+		if after, ok := strings.CutPrefix(p.rest, "AND "); ok && len(terms) > 0 { // terms are joined by AND anyway
 			p.rest = after
 			continue
 		}
@@ -174,7 +174,7 @@ func isField(name string) bool {
 	return name == "from" || name == "to" || name == "cc" || name == "bcc" || name == "subject"
 }
 
-// operator returns the query for name:value. name is empty for plain text.
+// operator returns the query for name:value. For a plain text term, the name is empty.
 func (p *parser) operator(name, value string) (*search.Query, error) {
 	switch name {
 	case "in", "folder", "label":

@@ -107,8 +107,8 @@ func (v readHandler) showMessage() error {
 	return v.show("message", page.Subject, s.box.Name, page)
 }
 
-// window returns the part of a long conversation that the page shows, and fills in the links to the
-// other parts. The "skip" parameter is the number of newer messages to omit.
+// window returns the slice of a long conversation that the page shows, and fills in the links to
+// older and newer messages. The "skip" URL parameter is the number of newer messages to omit.
 func (v readHandler) window(all []storage.Member, page *messagePage) []storage.Member {
 	skip, _ := strconv.Atoi(v.r.FormValue("skip")) // 0 if absent
 	if skip < 0 || skip >= len(all) {
@@ -127,7 +127,7 @@ func (v readHandler) window(all []storage.Member, page *messagePage) []storage.M
 	return all[max(0, end-conversation.MaxMembers):end]
 }
 
-// shownMessages returns the messages on the page, in order. requested is the one in the URL.
+// shownMessages returns the messages on the page, in order; requested is the message in the URL.
 func (s *folderView) shownMessages(all []storage.Member, requested *brief, page *messagePage) ([]*brief, error) {
 	members := readHandler{s.v}.window(all, page)
 	found, err := s.loadBriefs(members)
@@ -140,12 +140,11 @@ func (s *folderView) shownMessages(all []storage.Member, requested *brief, page 
 	case at >= 0:
 		list[at] = requested // replace its duplicate
 	case page.NewerMessages == "" || len(list) == 0:
-		list = append([]*brief{requested}, list...) // the requested message is older than the part shown
+		list = append([]*brief{requested}, list...) // the requested message is older than the messages shown
 	}
 	return list, nil
 }
 
-// folderExists reports whether the user has a folder with the given name.
 func (v readHandler) folderExists(folder string) bool {
 	all, err := v.mail.List(v.r.Context())
 	return err == nil && slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Name == folder })
@@ -179,9 +178,9 @@ func (s *folderView) linkNeighbors(m *storage.Message, t *conversation.Thread, p
 	return err
 }
 
-// listParam returns the "top" URL parameter for a link to the conversation head. It names the first
-// message of the list page that Back returns to, or 0 for the first page. The current value, top,
-// is kept unless its page might not include the conversation; then the page starts at head.
+// listParam returns the "top" URL parameter for a link to the conversation represented by head. It
+// is the UID at the top of the list page that Back returns to, or 0 for the first page. The current
+// value is kept unless that page might not include head, in which case the page starts at head.
 func (s *folderView) listParam(head, top covey.UID) []string {
 	first := s.list.Len()
 	if top > 0 {
@@ -194,7 +193,7 @@ func (s *folderView) listParam(head, top covey.UID) []string {
 }
 
 // messageURL returns the URL of a message's page, scrolled to the first unread message of its
-// conversation. params are added to the URL.
+// conversation. It adds params to the URL.
 func messageURL(folder string, uid covey.UID, params ...string) string {
 	return href("/message", append([]string{"folder", folder, "uid", decimal(uid)}, params...)...) + "#now"
 }

@@ -42,7 +42,7 @@ type pageData struct {
 	// The remaining fields are set only for a logged-in user.
 	User    string
 	Session string // identifies the session to scripts; not secret, and empty on error pages
-	Account string // identifies the account in the same way
+	Account string // identifies the account to scripts
 	Folders []folder
 	Query   string // the text in the search box
 	Note    *notice
@@ -230,7 +230,7 @@ func formatSize(n int64) string {
 // userCookie tells the page's JavaScript which account is logged in.
 const userCookie = "covey_user"
 
-// show renders a page with the folder sidebar. The folder named current is highlighted.
+// show renders a page with the folder sidebar. The current parameter is the folder to highlight.
 func (v *request) show(name, title, current string, page any) error {
 	return v.render(200, current, pageData{name: name, Title: title, Page: page})
 }
@@ -269,7 +269,7 @@ func (q *quota) Percent() int64 { return min(q.Used/max(q.Limit/100, 1), 100) }
 // High returns the usage above which pages show a warning.
 func (q *quota) High() int64 { return q.Limit / 5 * 4 }
 
-// Near reports whether the usage is above High.
+// Near reports whether the account is close to its quota, that is, above High.
 func (q *quota) Near() bool { return q.Used > q.High() }
 
 // quota returns the account's quota, or nil if it is unlimited.

@@ -18,8 +18,8 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 )
 
-// A request holds the state that all handlers share while they serve one request from a logged-in
-// user on the leader node.
+// A request holds the state that handlers share while they serve one request from a logged-in user.
+// It runs on the leader node, the node that leads the user's shard.
 type request struct {
 	s       *Server
 	w       http.ResponseWriter
@@ -29,8 +29,8 @@ type request struct {
 	account directory.Account
 	mail    *mailbox.Account
 
-	folderCache []mailbox.Folder // see mailboxes
-	userCache   *account.User    // see user
+	folderCache []mailbox.Folder // cached by the mailboxes method
+	userCache   *account.User    // cached by the user method
 	wantsJSON   bool             // report errors as JSON, because a script made the request
 	warning     *notice
 	memory      allowance

@@ -62,7 +62,7 @@ var routes = map[string]func(*request) error{
 	"POST /settings/vacation": on(settingsHandler.saveVacation),
 }
 
-// on adapts a method of a handler type for the route table.
+// The function on adapts a method of a handler type for the route table.
 func on[H ~struct{ *request }](method func(H) error) func(*request) error {
 	return func(v *request) error { return method(H{v}) }
 }

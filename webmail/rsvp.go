@@ -20,7 +20,7 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// An rsvpHandler handles replies to calendar invitations.
+// An rsvpHandler handles responses to calendar invitations.
 type rsvpHandler struct{ *request }
 
 func (v *request) invitations() rsvpHandler { return rsvpHandler{v} }
@@ -32,7 +32,7 @@ type rsvpChoice struct {
 
 	phrase  string // as in "Ann will attend"
 	status  string // RFC 5545 section 3.2.12
-	subject string // subject prefix of the reply
+	subject string // subject prefix of the response message
 	keyword string
 }
 
@@ -46,7 +46,7 @@ var rsvpChoices = []rsvpChoice{
 type rsvpPrompt struct {
 	Message  string       // the invitation, as a submission.MessageRef
 	Response string       // the current response, if any
-	Choices  []rsvpChoice // the other responses; empty if the organizer has no address
+	Choices  []rsvpChoice // the responses that the user can still choose; empty if the organizer has no address
 }
 
 // rsvpPrompt returns the prompt for the message's invitation.
@@ -68,14 +68,14 @@ func (b *bodyRenderer) rsvpPrompt(in *invitee) *rsvpPrompt {
 // An invitee is the user as a guest of an event.
 type invitee struct {
 	file      *calendar.File
-	event     *calendar.Event // the first event in file that has this guest
-	guest     string          // the user's address as written in file
+	event     *calendar.Event // the first event in the calendar file that lists this guest
+	guest     string          // the user's address as written in the calendar file
 	from      covey.Address   // the same address, parsed
 	organizer covey.Address   // zero if the organizer has no usable email address
 }
 
-// findInvitee finds the event in file that the user is invited to. It returns nil if the user is
-// the organizer or is not on the guest list.
+// findInvitee finds the event in a calendar file to which the user is invited. It returns nil if
+// the user is the organizer or is not on the guest list.
 func (v rsvpHandler) findInvitee(file *calendar.File) (*invitee, error) {
 	self, lookups := v.account.Address.Key(), 0
 	owns := func(a covey.Address) (bool, error) {

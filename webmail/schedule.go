@@ -70,8 +70,8 @@ func (v scheduleHandler) undo() error {
 	return nil
 }
 
-// saveForSchedule saves a draft and goes to the page for choosing a time. If the sender or a
-// recipient would be rejected, it returns to the draft instead.
+// saveForSchedule saves a draft and redirects to the page for choosing a time. If the sender or a
+// recipient would be rejected, it redirects to the draft instead.
 func (v scheduleHandler) saveForSchedule() error {
 	return v.drafts().saveThen(func(f *composeForm, saved submission.Saved) {
 		if err := v.submission().Check(v.r.Context(), &f.Fields); err != nil && !covey.KindOf(err).Temporary() {
@@ -142,8 +142,8 @@ func (v scheduleHandler) schedule() error {
 	return sendHandler(v).sendForm(&composeForm{Draft: *d, next: next})
 }
 
-// sendAt returns the time that the user chose: a preset, or else the typed date and time. now must
-// be in the user's time zone.
+// sendAt returns the time that the user chose: a preset, or else the typed date and time. The now
+// parameter must be in the user's time zone.
 func sendAt(preset, typed string, now time.Time) (time.Time, error) {
 	morning := func(days int) time.Time {
 		return time.Date(now.Year(), now.Month(), now.Day()+days, morningHour, 0, 0, 0, now.Location())
@@ -194,7 +194,7 @@ func (v scheduleHandler) scheduledMessages() []storage.Letter {
 	return slices.DeleteFunc(list, func(m storage.Letter) bool { return m.NotBefore.Sub(v.s.cfg.Now()) <= maxUndoDelay() || m.Recalled() })
 }
 
-// countCanceled returns how many pending messages were canceled by deleting their sent copy.
+// countCanceled returns how many pending messages the user canceled by deleting their copy in Sent.
 func (v scheduleHandler) countCanceled() int {
 	list, _ := v.mail.Letters(storage.MaxRecords) // the count only affects the wording of a notice
 	return len(slices.DeleteFunc(list, func(m storage.Letter) bool { return !m.Recalled() }))

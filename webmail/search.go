@@ -100,7 +100,7 @@ func (v searchHandler) start(q *query, scope map[covey.MailboxID][]storage.UIDRa
 	return nil, err
 }
 
-// fillSearch runs the search and fills page with results. after is the paging cursor.
+// fillSearch runs the search and fills in the results that follow the paging cursor in after.
 func (v searchHandler) fillSearch(page *listPage, after string) error {
 	cursor, err := parseCursor(after)
 	if err != nil {
@@ -205,8 +205,8 @@ type resultNav struct {
 	search *search.Search
 	thread *conversation.Thread // the conversation being shown
 	query  string
-	after  string // cursor of the results page that it was opened from
-	row    int    // its 1-based row on that page; 0 if unknown
+	after  string // cursor of the results page from which the message was opened
+	row    int    // the message's row on that page, from 1; 0 if unknown
 }
 
 // linkAdjacentResults fills in the links to the previous and next search results, skipping drafts and
@@ -243,8 +243,8 @@ func (s *folderView) linkAdjacentResults(m *storage.Message, t *conversation.Thr
 	return err
 }
 
-// next returns the URL of the first match in list, or "" if none is found in time. step is the change
-// in row number from one match to the next.
+// next returns the URL of the first match in list, or "" if none is found in time. The step is 1
+// when moving down the results and -1 when moving up.
 func (n *resultNav) next(ctx context.Context, list []search.Candidate, step int) (url string, err error) {
 	row := n.row
 	_, err = n.search.Find(ctx, list, search.FindOptions{Budget: neighborTimeout, Messages: true}, func(c search.Candidate, m *storage.Message) bool {

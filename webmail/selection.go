@@ -62,8 +62,8 @@ func (s *selection) parse(form url.Values) error {
 	return s.fromResults(form["uid"], to)
 }
 
-// fromFolder selects messages in one folder: those checked, or all as of when the page was
-// rendered.
+// fromFolder selects messages in one folder: either the checked ones, or all that existed when the
+// page was rendered.
 func (s *selection) fromFolder(form url.Values) error {
 	uids, threads, err := parseSelection(form["uid"])
 	all := form.Get("all") // the highest UID when the page was rendered
@@ -83,7 +83,7 @@ func (s *selection) fromFolder(form url.Values) error {
 	return err
 }
 
-// open opens a folder. If box is set, it verifies that the folder still has that ID.
+// open opens a folder. If box is not empty, it is the ID that the folder must still have.
 func (s *selection) open(folder, box string) (*mailbox.View, error) {
 	view, err := s.v.mail.Open(s.v.r.Context(), folder)
 	if err != nil {
@@ -183,8 +183,8 @@ func (s *selection) fromQuery(text, scopeValue string) error {
 	return nil
 }
 
-// threadPrefix followed by a UID selects that message and the earlier messages of its conversation
-// in the folder.
+// threadPrefix marks a UID in a form value as standing for a conversation: that message and the
+// conversation's earlier messages in the same folder.
 const threadPrefix = "t"
 
 // selectionText encodes the UIDs of a conversation as a form value. If they form too many ranges,
@@ -196,8 +196,8 @@ func selectionText(uids []storage.UIDRange) string {
 	return rangesText(uids)
 }
 
-// parseSelection decodes the form values produced by selectionText. threads holds the UIDs that
-// stand for conversations.
+// parseSelection decodes the form values produced by selectionText. The threads result holds the
+// UIDs that had threadPrefix.
 func parseSelection(values []string) (uids, threads []storage.UIDRange, err error) {
 	for _, text := range values {
 		text, isThread := strings.CutPrefix(text, threadPrefix)

@@ -37,7 +37,6 @@ func (v *request) submission() *submission.Session {
 
 type sendHandler struct{ *request }
 
-// send handles the "Send" button.
 func (v sendHandler) send() error {
 	f, err := v.drafts().readComposeForm()
 	if f == nil {
@@ -89,9 +88,10 @@ type undoOffer struct {
 	ID      string
 	Until   int64 // when the offer expires, in Unix seconds
 	Seconds int   `json:"-"`          // time remaining
-	Stays   bool  `json:",omitempty"` // keep the notice across pages, because Scheduled does not list the message
+	Stays   bool  `json:",omitempty"` // keep the notice across pages, because the Scheduled page does not list the message
 
-	// Next is set for a generated message. Undo deletes such a message and redirects to this URL.
+	// Next is set only for a message that Covey generated, such as an unsubscribe request. Undo
+	// deletes such a message and redirects to this URL.
 	Next string `json:",omitempty"`
 }
 
@@ -99,7 +99,7 @@ type undoOffer struct {
 // for longer counts as scheduled.
 func maxUndoDelay() time.Duration { return submission.UndoDelay(account.MaxUndoSeconds * time.Second) }
 
-// sentNotice returns the notice for a sent message. scheduled is the time the user just chose, if any.
+// sentNotice returns the notice for a sent message, given the time just chosen for it, if any.
 func (v sendHandler) sentNotice(result submission.Result, scheduled time.Time) notice {
 	n := notice{Text: "Your message was sent."}
 	switch result.Copy {

@@ -12,7 +12,6 @@ import (
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
-// A settingsHandler serves the profile, mail and vacation settings.
 type settingsHandler struct{ *request }
 
 // A tab is a link to one settings page.
@@ -36,7 +35,7 @@ func tabs() []tab {
 // showSettings renders the named template as a settings page. The request path selects the tab.
 func (v *request) showSettings(name string, page any) error { return v.renderSettings(200, name, page) }
 
-// renderSettings is like showSettings with a status code, for showing a rejected form again.
+// renderSettings is like showSettings but takes a status code, for showing a rejected form again.
 func (v *request) renderSettings(status int, name string, page any) error {
 	all := tabs()
 	title := "Settings"

@@ -226,8 +226,8 @@ func (v securityHandler) addAppPassword() error {
 	return v.renderPasswords(200, passwordPage{Name: page.Name, Secret: secret})
 }
 
-// rejectForm returns err if it is not nil, and otherwise shows the page again with reason above the
-// named form.
+// rejectForm returns err if it is not nil. Otherwise it shows the page again, with the given reason
+// above the form that was rejected.
 func (v securityHandler) rejectForm(form, reason string, err error) error {
 	if err != nil {
 		return err

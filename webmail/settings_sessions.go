@@ -23,7 +23,7 @@ type loginsPage struct {
 	Incomplete         bool // some nodes did not respond
 }
 
-// A login is an active session, or a group of similar logins or failures from one address.
+// A login is an active session, or a group of similar logins or failures from one IP address.
 type login struct {
 	Client      string // the browser or protocol
 	AppPassword string // the name of the app password, if one was used
@@ -89,7 +89,7 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// mergeLogins adds one node's history to all, combining similar entries from the same address.
+// mergeLogins adds one node's history to the map, combining similar entries from one IP address.
 func mergeLogins(all map[login]login, list []history.Logon) {
 	for i := range list {
 		row := loginOf(&list[i])
@@ -115,7 +115,7 @@ func loginOf(l *history.Logon) login {
 	return row
 }
 
-// remoteName formats a client address. The zero value stands for a Unix socket.
+// remoteName formats a client's IP address. The zero value stands for a Unix socket.
 func remoteName(a netip.Addr) string {
 	if !a.IsValid() {
 		return "the server itself"

@@ -45,9 +45,9 @@ func (v pageData) TrashURL() string {
 // HiddenFolders returns the number of folders omitted from the sidebar.
 func (v pageData) HiddenFolders() int { return len(v.Folders) - len(v.VisibleFolders()) }
 
-// pickFolders shortens a very long folder list, preserving its order. It keeps special-use folders
-// and the current folder with its ancestors first, then folders with unread mail, and then fills up
-// from the top of the list.
+// pickFolders shortens a very long folder list, preserving its order. It gives priority to
+// special-use folders, the current folder and its ancestors, and then to folders with unread mail.
+// If that leaves fewer than minSidebarFolders, it adds folders from the top of the list.
 func pickFolders(list []folder) (picked []folder) {
 	here := ""
 	for i := range list {

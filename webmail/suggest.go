@@ -17,7 +17,7 @@ import (
 const (
 	maxSentScan         = 1000 // most recent sent messages whose recipients are suggested
 	maxSuggestions      = 3000 // addresses
-	maxExtraSentFolders = 3    // other folders that look like Sent
+	maxExtraSentFolders = 3    // folders other than Sent that appear to hold sent mail
 )
 
 // A suggestion is a possible recipient.
@@ -63,7 +63,7 @@ func (v contactsHandler) suggest() error {
 	return nil
 }
 
-// collectRecipients adds the recipients of recently sent messages to found, keyed by lowercase
+// collectRecipients adds the recipients of recently sent messages to the map, keyed by lowercase
 // address. It also checks folders that other mail clients may use for sent mail.
 func (v contactsHandler) collectRecipients(found map[string]*suggestion) error {
 	name, view, err := v.mail.OpenSpecialFolder(v.r.Context(), storage.Sent)

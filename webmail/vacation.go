@@ -16,7 +16,7 @@ import (
 type vacationPage struct {
 	On                  bool
 	First, Last         string    // dates such as 2025-12-31; empty if open-ended
-	Begin, End          time.Time // the same dates, for JavaScript to show in the browser's zone; zero after a validation error
+	Begin, End          time.Time // the same dates as times, for JavaScript to convert to the browser's zone; zero after a validation error
 	Subject, Text       string
 	Problem             string
 	MaxSubject, MaxText int
@@ -48,7 +48,6 @@ func (v settingsHandler) vacationForm(page vacationPage) error {
 	return v.renderSettings(status, "vacation", page)
 }
 
-// saveVacation validates and stores the vacation reply.
 func (v settingsHandler) saveVacation() error {
 	if err := v.parseForm(); err != nil {
 		return err

@@ -82,7 +82,7 @@ type Config struct {
 
 	Hostname  string          // used in Received fields; defaults to localhost
 	ClearText logon.ClearText // which clients may log in without TLS
-	HTTPS     int             // HTTPS port to redirect all other clients to; if 0, they are rejected
+	HTTPS     int             // HTTPS port to which clients that need TLS are redirected; if 0, they are rejected
 
 	// Proxies lists the networks that are trusted to set X-Forwarded-For and X-Forwarded-Proto.
 	Proxies []netip.Prefix
@@ -156,7 +156,7 @@ type Server struct {
 
 	pageLimiter     *keylimit.Limiter[covey.AccountID]
 	downloadLimiter *keylimit.Limiter[covey.AccountID]
-	largeLimiter    *keylimit.Limiter[covey.AccountID] // see largeRequest
+	largeLimiter    *keylimit.Limiter[covey.AccountID] // one large request per account; see largeRequest
 
 	submission *submission.Service
 
@@ -211,13 +211,13 @@ func (s *Server) HTTP() *httpd.Server { return s.http }
 // Serve accepts browser connections on l until Shutdown; see httpd.Server.Serve.
 func (s *Server) Serve(l net.Listener) error { return s.http.Serve(l) }
 
-// ServePassed serves requests forwarded by other nodes until Shutdown.
+// ServePassed serves the requests that other nodes forward (pass on) to this one, until Shutdown.
 func (s *Server) ServePassed() error { return s.http.ServePeers() }
 
 // Accept hands a connection from another node to ServePassed, which serves and closes it.
 func (s *Server) Accept(c net.Conn) { s.http.Accept(c) }
 
-// Recheck makes every event stream verify its session and its shard's leader. It does not wait.
+// Recheck makes every event stream verify its session and its shard's leader, in the background.
 func (s *Server) Recheck() { s.http.Recheck() }
 
 // Shutdown stops the server and waits for running requests; see httpd.Server.Shutdown.

@@ -22,7 +22,7 @@ type rendererCache struct {
 func (v *request) renderer() *renderer {
 	p := v.preferences()
 	zone, err := p.Location()
-	if zone == nil || err != nil { // err: the zone is no longer in the time zone database
+	if zone == nil || err != nil { // an error means that the zone is no longer in the time zone database
 		return v.s.renderer
 	}
 	z := &v.s.zoneRenderers
@@ -41,8 +41,8 @@ func (v *request) renderer() *renderer {
 	return l
 }
 
-// zone returns the time zone from the user's settings. If none is set, it uses name (the zone that
-// the browser reported), and failing that the server's zone.
+// zone returns the time zone from the user's settings. If none is set, it returns the named zone,
+// which the browser reported, and failing that the server's zone.
 func (v *request) zone(name string) *time.Location {
 	p := v.preferences()
 	if zone, err := p.Location(); zone != nil && err == nil {

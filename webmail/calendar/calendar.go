@@ -47,8 +47,8 @@ type Event struct {
 	Organizer Person
 	Guests    []Person
 
-	// Start and End give the time of the event. End is zero if it is not specified. Days marks an
-	// all-day event, for which both are midnight UTC and End is the last day, inclusive.
+	// Start and End give the time of the event. End is zero if it is not specified. Days is true
+	// for an all-day event; both times are then midnight UTC, and End is the last day, inclusive.
 	Start, End time.Time
 	Days       bool
 	Floating   bool   // the times are wall-clock times without a known zone, stored as UTC
@@ -80,9 +80,9 @@ func (e *Event) Answerable() bool {
 // Cancelled reports whether e has been canceled.
 func (e *Event) Cancelled() bool { return e.Method == "CANCEL" || e.Status == "CANCELLED" }
 
-// Overtakes reports whether e supersedes old, for all occurrences or for one. An event that was
-// merely resent, perhaps with other guests, does not supersede the original. A cancellation may
-// have the same sequence number as the version that it cancels.
+// Overtakes reports whether e supersedes an older version, for all occurrences or for one. An event
+// that was merely resent, perhaps with other guests, does not supersede the original. A
+// cancellation may have the same sequence number as the version that it cancels.
 func (e *Event) Overtakes(old *Event) bool {
 	organizers := e.Method == "REQUEST" || e.Method == "CANCEL" || e.Method == "PUBLISH"
 	if !organizers || e.UID == "" || e.UID != old.UID || !strings.EqualFold(e.Organizer.Address, old.Organizer.Address) {
@@ -102,8 +102,8 @@ type File struct {
 	zones   map[string]*zone // by name
 }
 
-// Parse reads an iCalendar file. set names its charset, and defaults to UTF-8 (RFC 5545 section
-// 3.1.4). The result may have no events. Parse skips malformed content and fails only if r does.
+// Parse reads an iCalendar file in the given charset, by default UTF-8 (RFC 5545 section 3.1.4).
+// The result may have no events. Parse skips malformed content and fails only if reading r fails.
 func Parse(r io.Reader, set string) (*File, error) {
 	b, err := io.ReadAll(io.LimitReader(r, maxFile))
 	if err != nil {

@@ -35,7 +35,7 @@ type source struct {
 // properties maps each name to the last property with that name.
 type properties map[string]property
 
-// put stores p if its name is in wanted.
+// put stores p if its name is in the given list.
 func (s properties) put(p property, wanted []string) {
 	if slices.Contains(wanted, p.name) {
 		s[p.name] = p
@@ -176,7 +176,7 @@ func (p *parser) resolveTimes(e *Event, props properties) {
 	var ok bool
 	if id := props["RECURRENCE-ID"]; id.value != "" {
 		e.Instance = id.value
-		if t, _, _, ok := p.time(id); ok { // other versions of the event may give it in UTC
+		if t, _, _, ok := p.time(id); ok { // normalize it, because other versions of the event may give the time in UTC
 			e.Instance = t.Format(time.DateTime)
 		}
 	}

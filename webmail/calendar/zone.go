@@ -18,7 +18,7 @@ type zone struct {
 	rules []*rule
 }
 
-// A rule describes when a zone's UTC offset changes. Its times are in the offset before the change.
+// A rule describes when a zone's UTC offset changes. Its times are local times before the change.
 type rule struct {
 	kind     string        // STANDARD or DAYLIGHT
 	props    properties    // those in ruleProperties
@@ -29,8 +29,8 @@ type rule struct {
 	yearly   bool
 	month    time.Month
 	weekday  time.Weekday
-	nth      int   // 2 means the second such weekday of the month, -1 the last; if 0, days is used
-	days     []int // days of the month, one of which falls on weekday
+	nth      int   // 2 means the second such weekday of the month, -1 the last; if 0, the days field applies
+	days     []int // candidate days of the month; the change is on the one that has the right weekday
 }
 
 // read fills in the rule from its properties.
@@ -114,7 +114,7 @@ func (r *rule) latest(t time.Time) time.Time {
 	return last
 }
 
-// in returns when the rule takes effect in a year.
+// The in method returns the time at which the rule takes effect in the given year.
 func (r *rule) in(year int) time.Time {
 	hour, minute, second := r.start.Clock()
 	at := time.Date(year, r.month, 1, hour, minute, second, 0, time.UTC)

@@ -12,7 +12,7 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 )
 
-// readText reads a text part and converts it to UTF-8. cut is true if the text was truncated.
+// readText reads a text part, converts it to UTF-8, and reports whether it was truncated.
 func readText(src io.Reader, o Options, declared func([]byte) string) (text string, cut bool, err error) {
 	limit := maxBody - o.textUsed
 	b, err := io.ReadAll(io.LimitReader(src, int64(limit)+1))
@@ -46,8 +46,7 @@ func convert(decoder transform.Transformer, b []byte) ([]byte, error) {
 
 // toUTF8 converts b to UTF-8. Charset labels are often wrong: software converts the text without
 // updating the label, or labels UTF-8 with the local default charset. The content therefore takes
-// precedence over the label. If declared is not nil, it returns the charset declared inside the
-// document.
+// precedence over the label. The optional function declared finds a charset given in the document.
 func toUTF8(b []byte, label string, declared func([]byte) string) string {
 	if size, name := byteOrder(b); size > 0 {
 		b, label, declared = b[size:], name, nil

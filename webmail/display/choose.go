@@ -11,7 +11,7 @@ import (
 // Want selects which view of a message to show.
 type Want struct {
 	Text bool  // prefer plain text if the message also has HTML
-	In   []int // the part number of an attached message to show; nil for the message itself
+	In   []int // the part number of an attached message to show; nil for the outer message
 }
 
 // Shown holds the parts of a message that Choose selected for display. It points into the Summary
@@ -115,7 +115,7 @@ type chooser struct {
 	calendars    []Leaf // all other calendars
 }
 
-// maxInline is the size up to which a text attachment is also shown in the body.
+// maxInline is the size up to which an inline text attachment is also shown in the body.
 const maxInline = 256 << 10
 
 func (c *chooser) part(l Leaf, at placement) {
@@ -235,7 +235,7 @@ func isCalendar(p *message.Part) bool {
 	return false
 }
 
-// HasCalendar reports whether a part is or contains an iCalendar file.
+// HasCalendar reports whether a part, or any part inside it, is an iCalendar file.
 func HasCalendar(p *message.Part) bool {
 	return isCalendar(p) || slices.ContainsFunc(p.Parts, HasCalendar)
 }

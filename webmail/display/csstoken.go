@@ -175,7 +175,7 @@ func (l *cssLexer) escaped() rune {
 	return utf8.RuneError
 }
 
-// string reads a string that ends with quote. An unescaped newline makes it a bad string.
+// string reads a string up to the given closing quote. An unescaped newline yields cssBad.
 func (l *cssLexer) string(quote byte) cssToken {
 	var b []byte
 	for l.i++; l.i < len(l.s); {

@@ -74,9 +74,9 @@ type Options struct {
 	// data: URLs.
 	Images func(name string) string
 
-	// Letters is a URL prefix for email address links, such as "/write?mailto=". The query-escaped
-	// mailto: URL is appended to it. If it is empty, the links open the browser's default mail
-	// client.
+	// Letters is the URL prefix of the compose page, such as "/write?mailto=". Email addresses link
+	// to it, with the query-escaped mailto: URL appended. If Letters is empty, they open the
+	// browser's default mail client instead.
 	Letters string
 
 	// Attachments returns the URL of an image that is shown between text parts. If the function is
@@ -88,7 +88,7 @@ type Options struct {
 
 	Remote  bool // load remote images, over HTTPS
 	Dark    Dark // for Frame: when to use a dark background
-	Measure bool // for Frame: report the document's height to the page; see Policy
+	Measure bool // for Frame: add a script that reports the document's height to the page; see Policy
 
 	textUsed int // bytes of maxBody used by earlier parts of the document
 }
@@ -105,8 +105,8 @@ const (
 
 // A Report describes what was found or omitted while rendering.
 type Report struct {
-	Remote int  // remote images, which are loaded only with Options.Remote
-	Pixels int  // tracking pixels, which are never loaded
+	Remote int  // number of remote images, which are loaded only with Options.Remote
+	Pixels int  // number of tracking pixels, which are never loaded
 	Dark   bool // the message has its own dark styles
 	Cut    bool // the output was truncated by a limit
 }
@@ -139,8 +139,8 @@ func Entire(dst io.Writer, s *Shown, src message.Source) error {
 	return nil
 }
 
-// TextSize returns an upper estimate of the memory, in bytes of text, needed to show or quote a
-// message or any message attached to it. It looks only at the MIME structure.
+// TextSize returns an upper estimate of how many bytes of text must be held in memory to show or
+// quote a message, or any message attached to it. It looks only at the MIME structure.
 func TextSize(p *message.Part) int64 {
 	var n int64
 	switch {

@@ -143,8 +143,8 @@ func (q *quoteFinder) nestedStart(name string) {
 	}
 }
 
-// mark checks whether a start tag's attributes identify it as the start of a quote. If the element
-// is the first child of a div, outer is the offset of that div; otherwise it is -1.
+// mark checks whether a start tag's attributes identify it as the start of a quote. The outer
+// parameter is the offset of the div whose first child the element is, or -1.
 func (q *quoteFinder) mark(name, attributes string, outer int) {
 	has := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(attributes, word) })

@@ -18,7 +18,7 @@ import (
 const doctype = `<!DOCTYPE html PUBLIC "-//W3C//DTD XHTML 1.0 Transitional//EN" "http://www.w3.org/TR/xhtml1/DTD/xhtml1-transitional.dtd">`
 
 // frameStyle holds the default styles for a message. The height rules keep the frame from growing
-// without end; see the variable units. The document has no background (the iframe is white), so a
+// without end as it is resized to fit. The document has no background (the iframe is white), so a
 // background set on the message's body fills the whole frame, including the margins. The margins
 // and their breakpoint match those of the surrounding page.
 const frameStyle = `html{color:light-dark(#1f2328,#e3e8e5);color-scheme:light;font:15px/1.5 system-ui,-apple-system,"Segoe UI",Roboto,sans-serif;` +
@@ -36,7 +36,7 @@ const frameStyle = `html{color:light-dark(#1f2328,#e3e8e5);color-scheme:light;fo
 // matching the page.
 const dark = `html{background:#e0e5e3;filter:invert(1) hue-rotate(180deg)}img:not([src="` + blockedImage + `"]){filter:invert(1) hue-rotate(180deg)}`
 
-// ownDark is used instead of dark for a message that has its own dark styles.
+// ownDark is the dark mode style for a message that has its own dark styles. It inverts nothing.
 const ownDark = `html{color-scheme:dark}`
 
 // measure is the script that reports the document's height to the parent page, and reports it again
@@ -140,8 +140,8 @@ func (b *body) open(l Leaf) (io.Reader, Options) {
 	return r, o
 }
 
-// read returns as much of a text part as fits in the document. ok is false after an error or if the
-// document is full.
+// read returns as much of a text part as fits in the document. It reports false after an error or
+// if the document is full.
 func (b *body) read(l Leaf, declared func([]byte) string) (text string, o Options, ok bool) {
 	if b.o.textUsed > maxBody-utf8.UTFMax {
 		b.report.Cut = b.report.Cut || l.Part.BodySize > 0
@@ -197,8 +197,8 @@ func (b *body) leaf(l Leaf) {
 	b.report.Cut = b.report.Cut || more
 }
 
-// embedNamed writes the data: URL of the image that the HTML refers to as name. It returns false if
-// there is no such image.
+// embedNamed writes the data: URL of the image that the HTML refers to by the given name. It
+// returns false if there is no such image.
 func (b *body) embedNamed(name string) bool {
 	l, ok := b.shown.named[name]
 	return ok && b.embedImage(l)

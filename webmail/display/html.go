@@ -108,7 +108,7 @@ func (c *cleaner) start(t html.TokenType) {
 	}
 }
 
-// unknown handles the start tag of an element that is not in tags.
+// unknown handles the start tag of an element that is not on the allowlist.
 func (c *cleaner) unknown(name string, t html.TokenType, more bool) {
 	switch {
 	case name == "style":
@@ -185,7 +185,7 @@ func (c *cleaner) write(name string) {
 	c.writeAttributes(name)
 }
 
-// writeAttributes finishes a start tag. It skips src and media, which image and sheet handle.
+// writeAttributes finishes a start tag. It skips src and media, which are handled separately.
 func (c *cleaner) writeAttributes(name string) {
 	for _, a := range c.attrs {
 		switch a.name {

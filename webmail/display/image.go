@@ -16,7 +16,7 @@ const blockedImage = "data:,"
 // transparentImage is a transparent GIF that replaces a blocked image without alt text.
 const transparentImage = "data:image/gif;base64,R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7"
 
-// PictureStart is the number of leading bytes that Picture needs to identify an image.
+// PictureStart is the number of leading bytes that the Picture function needs to identify an image.
 const PictureStart = 16
 
 // MayPreview reports whether the file's declared media type is an image type. Picture checks the

@@ -54,8 +54,8 @@ func withoutControls(url string) string {
 	}, url))
 }
 
-// linkText writes escaped plain text and turns URLs and email addresses into links. For prefix, see
-// Options.Letters.
+// linkText writes escaped plain text and turns URLs and email addresses into links. The prefix is
+// the value of Options.Letters.
 func linkText(w *bufio.Writer, text, prefix string) {
 	for len(text) > 0 {
 		n := strings.IndexFunc(text, endsWord)

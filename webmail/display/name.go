@@ -31,7 +31,7 @@ var extensions = map[string]string{
 	"text/vcard": ".vcf", "text/x-vcard": ".vcf", "text/xml": ".xml", "video/mp4": ".mp4", "video/quicktime": ".mov", "video/webm": ".webm",
 }
 
-// filesOf gives each leaf a safe and unique name. taken records the names already in use.
+// filesOf gives each leaf a safe and unique name. The taken map records the names already in use.
 func filesOf(leaves []Leaf, taken map[string]int) []File {
 	files := make([]File, 0, len(leaves))
 	for _, l := range leaves {
@@ -110,7 +110,7 @@ func safeName(name string) string {
 	return name
 }
 
-// truncateName shortens a name to limit bytes and keeps its extension.
+// truncateName shortens a name to at most limit bytes and keeps its extension.
 func truncateName(name string, limit int) string {
 	if len(name) <= limit {
 		return name

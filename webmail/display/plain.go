@@ -78,7 +78,7 @@ const maxAppendedURL = 120
 type textConverter struct {
 	scanner
 	out     strings.Builder
-	preview bool // include hidden preheader text, and omit quote marks and URLs
+	preview bool // include the hidden text that newsletters add for previews; omit quote marks and URLs
 
 	lines     int    // newlines pending before the next text
 	space     bool   // a space is pending
@@ -96,7 +96,7 @@ type textConverter struct {
 // make the output several times longer than the HTML.
 func (p *textConverter) full() bool { return p.out.Len() > maxBody/2 }
 
-// read processes tokens until the input ends or enough returns true.
+// read processes tokens until the input ends or the given function returns true.
 func (p *textConverter) read(enough func() bool) {
 	for p.lineStart = true; !enough(); {
 		switch t := p.next(); t {
@@ -124,7 +124,7 @@ func (p *textConverter) text(s string) {
 		case unicode.IsSpace(r) && (r != '\u00a0' || p.preview) && p.pre == 0:
 			p.space = true
 		case unicode.IsControl(r) && r != '\t', r == '\ufeff', r == '\u200b', r == '\u00ad':
-		case p.preview && (unicode.Is(unicode.Cf, r) || r == '\u034f'): // invisible preheader padding
+		case p.preview && (unicode.Is(unicode.Cf, r) || r == '\u034f'): // invisible characters that newsletters use to pad their preview text
 		default:
 			p.begin()
 			if r == '\u00a0' {
@@ -294,7 +294,7 @@ const signature = "-- "
 
 func (l textLine) isSignature() bool { return l.depth == 0 && (l.text == signature || l.text == "--") }
 
-// textLines splits plain text into lines. cut is true if it stopped at maxLines.
+// textLines splits plain text into lines, and reports whether it stopped at maxLines.
 func textLines(text string, o Options) (lines []textLine, cut bool) {
 	var flowing bool // the previous line ended with a soft break
 	var parts []string

@@ -60,9 +60,9 @@ func Attachment(h http.Header, f File) {
 	h.Set("Content-Disposition", contentDisposition("attachment", f.Name))
 }
 
-// Picture sets the response headers for displaying an image inline. It detects the type from start,
-// the first PictureStart bytes of the file, and ignores the declared type. It returns false if the
-// file is not an image that every browser supports; such a file must be served with Attachment.
+// Picture sets the response headers for displaying an image inline. It detects the type from the
+// file's first PictureStart bytes and ignores the declared type. It returns false if the file is
+// not an image that every browser supports; such a file must be served with Attachment.
 func Picture(h http.Header, f File, start []byte) (ok bool) {
 	media := sniffImageType(start)
 	if media == "" {

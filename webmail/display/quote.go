@@ -25,9 +25,9 @@ const (
 
 // Quote returns the initial text of a reply or forward: an attribution followed by the text of the
 // message. For a reply, it adds quote marks and removes the signature. In flowed text and HTML,
-// each paragraph becomes one line, which the editor wraps. The result is empty if s has no message,
-// and cut reports whether it was truncated. Times are in zone, or in the sender's time zone if zone
-// is nil. Quote fails only if reading src fails.
+// each paragraph becomes one line, which the editor wraps. The text is empty if s has no message.
+// The cut result reports whether it was truncated. Times are in the given zone, or in the sender's
+// if zone is nil. Quote fails only if reading src fails.
 func Quote(s *Shown, src message.Source, how How, zone *time.Location) (text string, cut bool, err error) {
 	if s.Header == nil {
 		return "", false, nil
@@ -46,8 +46,8 @@ func Plain(s *Shown, src message.Source) (string, Report, error) {
 	return text, Report{Cut: cut}, err
 }
 
-// quote returns the text of a message with mark before each line. If mark is not empty, it removes
-// the signature.
+// quote returns the text of a message with the given quote mark before each line. If there is a
+// mark, it also removes the signature.
 func quote(s *Shown, src message.Source, mark string) (text string, cut bool, err error) {
 	var out strings.Builder
 	limit := maxPlain
@@ -140,7 +140,7 @@ func withoutSignature(lines []textLine) []textLine {
 
 const quoteDate = "Mon, 2 Jan 2006 at 15:04"
 
-// sentIn returns the date of a message in zone, or in the sender's time zone if zone is nil.
+// sentIn returns the date of a message in the given zone, or in the sender's if zone is nil.
 func sentIn(h *message.Envelope, zone *time.Location) (time.Time, bool) {
 	sent, ok := h.Sent()
 	if ok && zone != nil {

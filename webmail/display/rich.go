@@ -139,7 +139,7 @@ func (w *richWriter) lines(text string, o Options) {
 	escaped := bufio.NewWriter(&b)
 	for _, line := range trimLines(list) {
 		if b.Len() > w.Max {
-			break // write will detect that it is too long
+			break // the write method will detect that the text is too long
 		}
 		escaped.WriteString("<div>" + strings.Repeat("&gt; ", line.depth))
 		if escape(escaped, line.text[:min(len(line.text), w.Max)]); line.text == "" {
@@ -152,7 +152,7 @@ func (w *richWriter) lines(text string, o Options) {
 	w.write(b.String())
 }
 
-// Introduction returns the attribution lines with which Quote begins. See Quote for zone.
+// Introduction returns the attribution lines with which Quote begins, given the same arguments.
 func Introduction(h *message.Envelope, how How, zone *time.Location) string {
 	if how == Forward {
 		return forwardHeader(h, zone)
@@ -160,7 +160,7 @@ func Introduction(h *message.Envelope, how How, zone *time.Location) string {
 	return replyAttribution(h, zone)
 }
 
-// Related returns the inline image with the given Content-ID.
+// Related returns the inline image (a multipart/related part) with the given Content-ID.
 func (s *Shown) Related(id string) (f File, ok bool) {
 	f, ok = s.InlineImages()[id]
 	return f, ok

@@ -22,8 +22,8 @@ type RichOptions struct {
 	// text. It is not called for data: URLs, which are kept if they hold an image.
 	Image func(src string) string
 
-	// Editor writes styles as data-style attributes, because the page's CSP forbids style
-	// attributes.
+	// Editor writes styles as data-style attributes, because the page's Content-Security-Policy
+	// forbids style attributes.
 	Editor bool
 }
 
@@ -31,7 +31,7 @@ type RichOptions struct {
 // lists, quotes, tables, links and inline styles (from style or data-style attributes). It removes
 // scripts, remote resources, hidden elements, and IDs and classes that could interfere with the
 // page. Every element is closed inside its parent. The result is empty if it has neither text nor
-// an image. cut is true if the source was truncated for being too long or too deeply nested.
+// an image. The cut result is true if the source was too long or too deeply nested to keep whole.
 //
 // Time and memory are linear in the source because no tree is built; see the package comment.
 func CleanRich(source string, o RichOptions) (rich string, cut bool) {
@@ -324,8 +324,8 @@ func (w *richWriter) innermost(names ...string) int {
 	return -1
 }
 
-// closeUnless closes the innermost open element with the given output name, unless a table or one
-// of the barriers elements is open inside it.
+// closeUnless closes the innermost open element with the given output name, unless a table or an
+// element listed in barriers is open inside it.
 func (w *richWriter) closeUnless(name string, barriers ...string) {
 	if at := w.innermost(append(barriers, name, "table")...); at >= 0 && w.open[at].outName == name {
 		w.closeFrom(at)
@@ -347,7 +347,7 @@ func (w *richWriter) end(name string) {
 	}
 }
 
-// closeFrom closes the open element at index from and all elements inside it.
+// closeFrom closes the open element at the given index and all elements inside it.
 func (w *richWriter) closeFrom(from int) {
 	for _, e := range slices.Backward(w.open[from:]) {
 		if e.written {

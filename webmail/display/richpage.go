@@ -16,7 +16,7 @@ type richPage struct {
 func isPage(name string) bool { return name == "html" || name == "body" }
 
 // implyPage opens the html and body elements if the source omits them, so that style rules for them
-// still apply. next is the name of the upcoming start tag, or "" if text follows.
+// still apply. The argument is the name of the upcoming start tag, or "" if text follows.
 func (w *richWriter) implyPage(next string) {
 	imply := func(name string, begun *bool) {
 		if !*begun && next != name && w.sheet != nil {
@@ -29,8 +29,8 @@ func (w *richWriter) implyPage(next string) {
 	}
 }
 
-// declarations returns CSS for the body's color attributes that affect tag, and removes the
-// originals.
+// declarations returns the CSS equivalent of those body color attributes that affect the given tag.
+// It removes the attributes that it replaces.
 func (p *richPage) declarations(tag *richTag) (css string) {
 	add := func(property, color string) {
 		if color != "" {

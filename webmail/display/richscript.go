@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	maxScripts    = 4  // nested superscripts and subscripts that are marked
-	maxScriptText = 64 // leading bytes that determine how a script is marked
+	maxScripts    = 4  // nesting depth up to which superscripts and subscripts get a marker
+	maxScriptText = 64 // leading bytes of a superscript or subscript that determine its marker
 )
 
 // A script is an open superscript or subscript. Plain text needs a marker, or 10³ would become
@@ -55,7 +55,8 @@ func (f *flattener) extendScripts(escaped string) {
 	}
 }
 
-// endScript adds the marker if the current end tag closes a script. rest is the remaining HTML.
+// endScript adds the marker if the current end tag closes a superscript or subscript. The argument
+// is the remaining HTML.
 func (f *flattener) endScript(rest string) {
 	const lookahead = 256
 	n := len(f.scripts) - 1
@@ -78,7 +79,7 @@ func (f *flattener) endScript(rest string) {
 	for i := range f.scripts {
 		f.scripts[i].to += len(before) + len(after)
 		if outer := &f.scripts[i]; len(outer.text) < maxScriptText {
-			outer.text += s.mark // it is no longer a single term
+			outer.text += s.mark // the outer text is no longer a single term
 		}
 	}
 }

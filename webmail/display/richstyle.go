@@ -140,7 +140,7 @@ func (r *richRule) parse(text string) bool {
 	return len(r.path) > 0
 }
 
-// exhausted reports whether rules were skipped because applying them took too long.
+// exhausted reports whether rules were skipped because maxSheetWork was exceeded.
 func (s *richSheet) exhausted() bool { return s != nil && s.work > maxSheetWork }
 
 // declarations returns the declarations that apply to an element, lowest priority first, each

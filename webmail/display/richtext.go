@@ -11,8 +11,8 @@ import (
 const (
 	cellSeparator = " | "
 	strikeMark    = "~~"
-	maxSpan       = 32        // number of columns in which merged cells are tracked
-	maxPadding    = 256 << 10 // bytes of separators that stand for merged cells
+	maxSpan       = 32        // merged cells are tracked only in the first maxSpan columns
+	maxPadding    = 256 << 10 // limit on the total bytes of separators inserted for merged cells
 )
 
 // RichText converts the output of CleanRich to plain text. Unlike TextOf, it preserves formatting
@@ -78,7 +78,7 @@ type flattener struct {
 
 	depth    int  // open elements
 	struckAt int  // depth of the outermost strikethrough element, or 0
-	marked   bool // the opening mark was written
+	marked   bool // the opening ~~ has been written, but not the closing one
 
 	scripts []script // the open superscripts and subscripts
 	lists   numbering
@@ -109,7 +109,7 @@ func (f *flattener) writeLabel() {
 	f.label = ""
 }
 
-// unmark ends a run of struck-out text. Each line and cell has its own marks.
+// unmark writes the ~~ that ends any struck-out text. Each line and cell has its own pair.
 func (f *flattener) unmark() {
 	if f.marked {
 		f.out.WriteString(strikeMark)

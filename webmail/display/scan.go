@@ -57,7 +57,7 @@ func (in *tokenInput) Read(p []byte) (int, error) {
 	n := copy(p[:min(len(p), 16<<10)], in.text[in.at:])
 	piece := in.text[in.at : in.at+n]
 	in.weight += strings.Count(piece, "\x00")
-	if in.at-in.token >= 4<<10 && in.text[in.token] == '<' { // ordinary tags are not worth counting
+	if in.at-in.token >= 4<<10 && in.text[in.token] == '<' { // ordinary tags are too short to be worth counting
 		for _, separator := range [...]string{" ", "\t", "\n", "\r", "\f", "/", `"`, "'"} {
 			in.weight += strings.Count(piece, separator)
 		}

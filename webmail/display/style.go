@@ -39,22 +39,22 @@ var (
 type cssCleaner struct {
 	cssLexer
 	out  []byte
-	held *cssToken // the token passed to unread
+	held *cssToken // a token that was pushed back with the unread method
 	open []rune    // the closing character of each open bracket
 	dark bool      // there are rules for prefers-color-scheme: dark
 	page bool      // the declarations apply to html or body
 }
 
-// styleSheet sanitizes a style sheet. It keeps only style rules and @media rules. dark is true if
-// any of them are for a dark color scheme.
+// styleSheet sanitizes a style sheet. It keeps only style rules and @media rules, and reports
+// whether any of them are for a dark color scheme.
 func styleSheet(css string) (out string, dark bool) {
 	s := cssCleaner{cssLexer: newCSSLexer(css)}
 	s.rules(0)
 	return string(s.out), s.dark
 }
 
-// declarations sanitizes a style attribute. If page is set, the attribute belongs to html or body,
-// whose height must not depend on the frame's.
+// declarations sanitizes a style attribute. The page flag means that the attribute belongs to the
+// html or body element, whose height must not depend on the frame's.
 func declarations(css string, page bool) string {
 	s := cssCleaner{cssLexer: newCSSLexer(css), page: page}
 	s.block(false)
@@ -120,8 +120,8 @@ func (s *cssCleaner) atRule(name string, depth int) {
 	s.dark = s.dark || dark // no other media feature has the value "dark"
 }
 
-// until calls each(t) for every token t up to the first one outside brackets for which ends(t) is
-// true. It returns that final token.
+// The until method passes tokens to each(t) until it finds one outside brackets for which ends(t)
+// is true. It returns that final token.
 func (s *cssCleaner) until(ends func(cssToken) bool, each func(cssToken)) cssToken {
 	for s.open = s.open[:0]; ; {
 		t := s.read()

@@ -130,7 +130,7 @@ func (s *signedReader) header() (tag byte, length int64) {
 	return tag, length
 }
 
-// expect reads an element's header and returns its length. It fails unless the tag is want.
+// expect reads an element's header and returns its length. It fails on an unexpected tag.
 func (s *signedReader) expect(want byte) int64 {
 	tag, length := s.header()
 	if tag != want {

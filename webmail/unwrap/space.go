@@ -23,7 +23,7 @@ type space struct {
 	prefix  int64 // bytes before the message, not included in part offsets
 	windows []*window
 	skipped int64
-	err     error // the first read error from stored, as opposed to a malformed container
+	err     error // the first error from reading the stored message; not set for a malformed container
 }
 
 // A window reads a stream forward, and reopens it to seek backward.

@@ -67,7 +67,7 @@ type tnefBody struct {
 
 // A tnefFile is an attachment.
 type tnefFile struct {
-	data                         extent // the offset is 0 if there is none
+	data                         extent // the offset is 0 if the attachment has no data
 	isMessage                    bool   // data is another TNEF stream
 	title, longName, displayName string
 	media, contentID             string
@@ -258,7 +258,7 @@ func (t *tnefReader) bytes(n int) []byte {
 	if t.err != nil {
 		return nil
 	}
-	b, _ := t.r.Peek(n) // skip reports the same error
+	b, _ := t.r.Peek(n) // the error is ignored here, because t.skip reports it too
 	if t.skip(int64(n)); t.err != nil {
 		return nil
 	}

@@ -197,7 +197,7 @@ func mixed(p *message.Part, parts ...*message.Part) *message.Part {
 }
 
 // adopt makes a container's parts readable through o.space, and returns false if there are too
-// many. Their offsets must be relative to the stream that content returns.
+// many. Their offsets must be relative to the stream that the content function returns.
 func (o *opener) adopt(root *message.Part, content func() io.Reader, at position) bool {
 	parts, depth := measure(root)
 	if o.parts+parts > message.MaxParts || at.depth+depth > message.MaxDepth {

@@ -36,7 +36,7 @@ func (l *lineReader) next() (string, error) {
 		}
 		var more string
 		switch {
-		case softBreak && !l.gap && !isLine(l.lookahead, endLine): // phones write a final "=" if the text ends with a line break
+		case softBreak && !l.gap && !isLine(l.lookahead, endLine): // phones end a value with "=" if its text ends with a line break
 			more = "\n" + l.lookahead // the quoted-printable decoder joins the lines
 		case l.lookahead[0] == ' ' || l.lookahead[0] == '\t':
 			more = l.lookahead[1:]

@@ -15,7 +15,7 @@ import (
 )
 
 // Read calls yield for each vCard in r, and stops if yield returns an error. It accepts a card that
-// lacks its BEGIN or END line. It fails only if r or yield does, even if the input has no cards.
+// lacks its BEGIN or END line. It returns only errors from r or yield; having no cards is not one.
 func Read(r io.Reader, yield func(Card) error) error {
 	return readCards(r, new(Report), yield)
 }
@@ -229,7 +229,7 @@ func parse(line string) property {
 	return p
 }
 
-// is reports whether p is BEGIN:VCARD or END:VCARD, as selected by name.
+// The is method reports whether p is BEGIN:VCARD or END:VCARD, for a name of "BEGIN" or "END".
 func (p property) is(name string) bool {
 	return p.name == name && strings.EqualFold(strings.TrimSpace(p.value), "VCARD")
 }

@@ -17,8 +17,8 @@ type Client struct {
 	TLS    bool       // the client connected to this server or a trusted proxy over TLS
 }
 
-// Client returns the origin of r. It follows X-Forwarded-For from right to left for as long as the
-// hops are trusted proxies.
+// Client returns where r comes from. It follows X-Forwarded-For from right to left for as long as
+// the hops are trusted proxies.
 func (s *Server) Client(r *http.Request) Client {
 	conn, _ := r.Context().Value(connKey{}).(*serve.Conn)
 	if conn == nil {
@@ -27,7 +27,7 @@ func (s *Server) Client(r *http.Request) Client {
 	return s.clientAt(conn.Remote(), r)
 }
 
-// clientAt is like Client for a request whose connection comes from remote.
+// clientAt is like Client, given the IP address at the other end of the connection.
 func (s *Server) clientAt(remote netip.Addr, r *http.Request) Client {
 	c := Client{Remote: remote, TLS: r.TLS != nil}
 	if !s.isProxy(c.Remote) {
@@ -88,7 +88,7 @@ func (s *Server) allowsLogin(c Client) bool {
 	return s.cfg.ClearText.Allows(addr)
 }
 
-// LogonConn returns the logon.Conn that describes c.
+// LogonConn describes a client's connection in the form that package logon needs for a login.
 func (s *Server) LogonConn(c Client) logon.Conn {
 	return logon.Conn{Remote: c.Remote, Protocol: Service, Secure: s.allowsLogin(c), TLS: c.TLS}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	streamLifetime      = 4 * time.Minute  // the browser reconnects before package serve's idle timeout
+	streamLifetime      = 4 * time.Minute  // short enough that the browser reconnects before package serve's idle timeout
 	streamLifetimeHTTP2 = time.Hour        // pings keep HTTP/2 alive, and each reconnect costs a page refresh
 	heartbeatInterval   = 20 * time.Second // keeps proxies from closing an idle stream
 	streamWriteTimeout  = 10 * time.Second // for writing one event
@@ -141,8 +141,8 @@ func (s *Server) waitToRetry(ctx context.Context, id covey.AccountID, out *strea
 }
 
 // fallbackEvent returns the event to send periodically while subscribing fails with err. If the
-// leader node is reachable but has too many streams, that is eventChanged, so the client falls back
-// to polling.
+// other node is reachable but declines, as when it has too many streams, the event is eventChanged,
+// so that the client falls back to polling.
 func fallbackEvent(err error) event {
 	if errors.Is(err, errNotLeader) {
 		return eventChanged

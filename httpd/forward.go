@@ -20,7 +20,7 @@ import (
 const (
 	forwardTimeout  = 10 * time.Second       // how long to keep looking for the leader node
 	retryDelay      = 100 * time.Millisecond // between attempts
-	responseTimeout = 2 * time.Minute        // for the leader node's response headers
+	responseTimeout = 2 * time.Minute        // how long to wait for the leader node's response headers
 
 	maxPeerConns = 512 // concurrent requests to one node; more are queued
 
@@ -95,8 +95,8 @@ func (s *Server) tryLeader(w http.ResponseWriter, r *http.Request, c Client, a d
 }
 
 // replayable prepares the request body for retries. The rewind function resets the body and reports
-// whether that was possible, and release frees the buffer. A small body is buffered. A request with
-// a large body can be retried only while the body is unread, as when the node could not be reached.
+// whether that was possible, and the release function frees the buffer. A small body is buffered. A
+// large one can be retried only if none of it has been read, as when the node was unreachable.
 func (s *Server) replayable(r *http.Request) (rewind func() bool, release func(), err error) {
 	release = func() {}
 	if r.Body == nil || r.Body == http.NoBody {
@@ -203,7 +203,7 @@ func (s *Server) serveForwarded(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c := Client{TLS: r.Header.Get(tlsHeader) != ""}
-	c.Remote, _ = netip.ParseAddr(r.Header.Get(remoteHeader)) // invalid for a Unix socket
+	c.Remote, _ = netip.ParseAddr(r.Header.Get(remoteHeader)) // stays the zero value for a Unix socket
 	t, ok := tokenOf(r)
 	a, err := s.cfg.Directory.ByID(r.Context(), t.account)
 	if err == nil && ok {

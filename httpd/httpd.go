@@ -61,7 +61,7 @@ type Config struct {
 	Nodes     Nodes // nil means a single node
 
 	ClearText logon.ClearText // which clients may log in without TLS
-	HTTPS     int             // HTTPS port to redirect all other clients to; if 0, they are rejected
+	HTTPS     int             // HTTPS port to which clients that need TLS are redirected; if 0, they are rejected
 	Proxies   []netip.Prefix  // proxies trusted to set X-Forwarded-For and X-Forwarded-Proto
 
 	Now     func() time.Time // defaults to time.Now

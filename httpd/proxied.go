@@ -13,7 +13,7 @@ import (
 // turns each HTTP/2 stream into a request, so a page with many images exceeds the limit briefly.
 const slotTimeout = 2 * time.Second
 
-// A proxiedLimit applies the listener's per-address limit to clients behind trusted proxies.
+// A proxiedLimit applies the listener's per-IP-address limit to clients behind trusted proxies.
 type proxiedLimit struct {
 	s       *Server
 	next    http.Handler
@@ -23,8 +23,8 @@ type proxiedLimit struct {
 
 func (s *Server) limitProxied(next http.Handler) http.Handler { return &proxiedLimit{s: s, next: next} }
 
-// ServeHTTP implements http.Handler. The work is in admit to keep this stack frame small; see
-// streamEvents.
+// ServeHTTP implements http.Handler. The admit method does the work, to keep this stack frame
+// small; see streamEvents.
 func (p *proxiedLimit) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if release := p.admit(w, r); release != nil {
 		defer release()

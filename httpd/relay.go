@@ -139,7 +139,7 @@ type relayPool struct {
 	closed bool
 }
 
-// A relay is the subscriber's end of a relay connection. It can be used once ready is closed.
+// A relay is the subscribing node's end of the connection. Wait on its ready channel before use.
 type relay struct {
 	ready chan struct{}
 	err   error // the dial error, if any
@@ -281,7 +281,7 @@ func (t *relay) dispatch(l relayLine) {
 	}
 }
 
-// watch is like Server.watchLocal for an account whose shard the other node leads.
+// watch is like Server.watchLocal, for an account whose shard is led by the other node.
 func (t *relay) watch(ctx context.Context, client subscriber, send func(event) error) error {
 	sub := &relayStream{events: make(chan event, 1)}
 	t.mu.Lock()

@@ -27,8 +27,8 @@ type Route struct {
 	// Handler runs on the node that received the request. If it is nil, Server.Forward is used.
 	Handler http.HandlerFunc
 
-	// Leader runs on the account's leader node when Server.Forward is called. It may return an error
-	// only before it has written or changed anything, because the request may then be retried.
+	// Leader runs on the node that leads the account's shard, when Server.Forward is called. It may
+	// return an error only before it has written or changed anything: the request may be retried.
 	Leader func(http.ResponseWriter, *http.Request, *Claim) error
 
 	// Error writes the response for one of the errors above. If it is nil, the Error function of the

@@ -58,7 +58,7 @@ func (s *Server) trackRequests(h http.Handler) http.Handler {
 		}
 		if r.ContentLength != 0 {
 			timeout := requestTimeout + time.Duration(max(r.ContentLength, 0)/minBodyRate)*time.Second
-			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(timeout)) // the listener has its own timeouts
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(timeout)) // safe to ignore, because the listener has its own timeouts
 		}
 		if r.ProtoMajor == 2 {
 			w = &chunkWriter{ResponseWriter: w}
@@ -167,11 +167,11 @@ func Refusal(reason string) string {
 
 const (
 	chunkSize     = 4 << 10  // bytes; the size of http.Server's own write buffer
-	chunkedPrefix = 64 << 10 // bytes; a longer response is a download, which small writes would slow down
+	chunkedPrefix = 64 << 10 // bytes written in chunks; a longer response is a download, which small writes would slow down
 )
 
-// A chunkWriter splits the start of a response into small writes. For each HTTP/2 connection,
-// http.Server keeps a buffer as large as the largest write for as long as the connection is open.
+// A chunkWriter splits the start of a response into small writes. This saves memory, because an
+// HTTP/2 connection keeps a buffer the size of its largest write until it closes.
 type chunkWriter struct {
 	http.ResponseWriter
 	written int

@@ -57,7 +57,7 @@ func HasSessionCookie(r *http.Request) bool {
 	return ok
 }
 
-// LogIn starts a session for account a and sets its cookie. The caller must already have
+// LogIn starts a session for an account and sets its cookie. The caller must already have
 // authenticated the user. If the client has an earlier session for that account, LogIn ends it.
 func (s *Server) LogIn(ctx context.Context, w http.ResponseWriter, r *http.Request, a directory.Account) error {
 	if conn, _ := r.Context().Value(connKey{}).(*serve.Conn); conn != nil {
@@ -115,7 +115,7 @@ func (s *Session) List(ctx context.Context) (list []SessionInfo, err error) {
 		if err != nil {
 			return nil, err
 		}
-		remote, _ := netip.ParseAddr(rec.remote) // invalid for a Unix socket
+		remote, _ := netip.ParseAddr(rec.remote) // stays the zero value for a Unix socket
 		list = append(list, SessionInfo{Key: r.Key, Remote: remote, UserAgent: rec.agent, Started: rec.started, Renewed: r.Time})
 	}
 	return list, err
@@ -144,7 +144,7 @@ func (s *Server) startSession(ctx context.Context, a directory.Account, c Client
 	rec := sessionRecord{started: s.cfg.Now(), password: credentialHash(creds), remote: c.Remote.String(), agent: textclean.Line(agent, maxUserAgent)}
 	mail := s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota)
 	err = mail.PutRecords(ctx, s.sessionChange(t, rec))
-	if errors.Is(err, covey.Limit) { // probably a script that logs in repeatedly
+	if errors.Is(err, covey.Limit) { // too many sessions, probably from a script that logs in repeatedly; end them all
 		// Delete and store in separate commands, because the limit is checked before a command is
 		// applied.
 		if err = mail.PutRecords(ctx, storage.RecordChange{Op: storage.DropRecords, Kind: storage.SessionRecord}); err == nil {

@@ -21,7 +21,7 @@ const SessionTTL = 30 * 24 * time.Hour
 const (
 	sessionCookie = "covey_session"
 	renewAfter    = 24 * time.Hour // a session in use is renewed this often
-	pruneWindow   = time.Minute    // requests check maxSessions for this long after login
+	pruneWindow   = time.Minute    // for this long after login, each request enforces maxSessions
 	maxSessions   = 100            // per account; the least recently renewed are ended first
 	maxUserAgent  = 200            // bytes of User-Agent that are stored
 )
@@ -69,7 +69,7 @@ func (t token) key() string {
 	return hex.EncodeToString(sum[:])
 }
 
-// cookie returns the session cookie. If age is 0, the cookie deletes the one in the browser.
+// cookie returns the session cookie with the given lifetime. An age of 0 deletes the cookie.
 func (t token) cookie(c Client, age time.Duration) *http.Cookie {
 	k := &http.Cookie{Name: sessionCookie, Path: "/", HttpOnly: true, Secure: c.TLS, SameSite: http.SameSiteLaxMode, MaxAge: int(age / time.Second)}
 	if age > 0 {
@@ -108,9 +108,9 @@ func decodeSession(b []byte) (sessionRecord, error) {
 	return s, r.End()
 }
 
-// credentialHash returns a checksum of the account's password hash and session epoch. Including the
-// epoch keeps ended sessions from becoming valid again if the user's SQL row reverts to an old
-// value.
+// credentialHash returns a checksum of the account's password hash and session epoch (see
+// directory.Credentials.SessionEpoch). The epoch keeps ended sessions from becoming valid again if
+// the user's SQL row reverts to an old value.
 func credentialHash(c directory.Credentials) [sha256.Size]byte {
 	return sha256.Sum256(append([]byte(c.Hash), c.SessionEpoch()...))
 }

@@ -22,7 +22,7 @@ type subscriber struct {
 // or an error from ctx or send.
 func (s *Server) watchLocal(ctx context.Context, a directory.Account, sub subscriber, send func(event) error) error {
 	session := s.newSession(a, sub.client, sub.token)
-	watch := session.Mail.Watch() // before the first event, so that no change is missed
+	watch := session.Mail.Watch() // start watching before the first event, so that no change is missed
 	defer watch.Close()
 	beat := time.NewTicker(heartbeatInterval)
 	defer beat.Stop()
@@ -69,9 +69,9 @@ func (s *Session) checkStream(ctx context.Context) error {
 	})
 }
 
-// onFreshStack runs do in a new goroutine and waits for it. A database query grows the goroutine's
-// stack, and the runtime takes minutes to shrink it again. Without this, oversized stacks would
-// account for most of the memory used by idle streams.
+// onFreshStack runs a function in a new goroutine and waits for it. A database query grows the
+// goroutine's stack, and the runtime takes minutes to shrink it again. Without this, oversized
+// stacks would account for most of the memory used by idle streams.
 func onFreshStack(do func() error) (err error) {
 	var panicked any
 	var done sync.WaitGroup

@@ -34,7 +34,7 @@ type User struct {
 	prefs   *Preferences // nil until first read
 }
 
-// New returns the User for account a, whose mailbox is mail. It does no I/O.
+// New returns the User for an account and its mailbox. It does no I/O.
 func New(cfg Config, a directory.Account, mail *mailbox.Account) *User {
 	return &User{cfg: cfg, account: a, mail: mail}
 }
@@ -42,7 +42,7 @@ func New(cfg Config, a directory.Account, mail *mailbox.Account) *User {
 // ErrUpgrading means that a record cannot be stored until every node runs a version that supports it.
 var ErrUpgrading = covey.Errorf(covey.Unavailable, "not available until all nodes are upgraded")
 
-// RequireLevel returns ErrUpgrading if the cluster level is below level.
+// RequireLevel returns ErrUpgrading if the cluster has not reached the given level.
 func (u *User) RequireLevel(level uint32) error {
 	if u.cfg.Directory.Level() < level {
 		return ErrUpgrading
@@ -50,7 +50,6 @@ func (u *User) RequireLevel(level uint32) error {
 	return nil
 }
 
-// warn logs a non-fatal error.
 func (u *User) warn(msg string, err error) {
 	u.cfg.Logger.Warn(msg, "account", u.account.Address.String(), "err", err)
 }

@@ -18,7 +18,7 @@ import (
 const (
 	MaxContacts         = 1000   // per account
 	maxContactAddresses = 10     // per contact
-	maxPhones           = 200    // bytes
+	maxPhones           = 200    // bytes in Contact.Phone
 	maxContactNote      = 12_000 // bytes; enough for the 4,000 characters that webmail allows
 )
 
@@ -140,7 +140,7 @@ func (u *User) SaveContact(ctx context.Context, c Contact) error {
 }
 
 // PutContacts stores contacts in batches and returns how many it stored, even after an error. It
-// does not enforce MaxContacts; Import does.
+// does not enforce MaxContacts; Import.Add does.
 func (u *User) PutContacts(ctx context.Context, list []Contact) (stored int, err error) {
 	if err := u.RequireLevel(directory.LevelWriting); err != nil {
 		return 0, err

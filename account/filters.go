@@ -26,7 +26,8 @@ func (u *User) Filters(ctx context.Context) (rules.Set, uint64, error) {
 	return set, r.Version, err
 }
 
-// SetFilters replaces the user's filters. It returns covey.Conflict if version is out of date.
+// SetFilters replaces the user's filters. It returns covey.Conflict if they have changed since
+// Filters returned the given version.
 func (u *User) SetFilters(ctx context.Context, set rules.Set, version uint64) error {
 	if err := u.RequireLevel(directory.LevelFilters); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 
 const (
 	maxAliases      = 50     // aliases offered as senders
-	maxAliasScan    = 50_000 // Aliases skips its lookup, which may be a full scan, if the directory has more
+	maxAliasScan    = 50_000 // with more aliases than this in the directory, Aliases skips its lookup, which may scan them all
 	maxOwnAddresses = 100    // returned by Addresses
 )
 
@@ -42,7 +42,7 @@ func (u *User) ProfileName() (name string, err error) {
 }
 
 // Identities returns the choices for the From field, starting with the primary address. It appends
-// current unless that is empty or already in the list.
+// the draft's current From value, unless that is empty or already in the list.
 func (u *User) Identities(current string) []string {
 	list := []string{u.Identity(u.account.Address)}
 	for _, a := range u.Aliases() {

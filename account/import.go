@@ -35,9 +35,9 @@ func NewImport(existing []Contact) *Import {
 	return in
 }
 
-// Add merges c into the address book. c needs an unused ID, but need not be sanitized, and each
-// element of c.Addresses may list several addresses. Add returns ErrContactsFull if c is new and
-// does not fit.
+// Add merges c into the address book. The contact needs an unused ID, but need not be sanitized,
+// and each element of c.Addresses may list several addresses. Add returns ErrContactsFull if c is
+// new and does not fit.
 func (in *Import) Add(c Contact) error {
 	lists := c.Addresses
 	c.Addresses = nil
@@ -92,13 +92,13 @@ func (in *Import) trim(c *Contact) {
 	if long && len(c.Addresses) > 0 {
 		in.Shortened = cmp.Or(in.Shortened, textclean.Line(c.Label(), 100))
 	}
-	// Copy the fields, so that up to 1,000 substrings do not keep long input lines in memory.
+	// Copy the fields, which are substrings and would keep the long input lines in memory.
 	c.Name, c.Phone, c.Note = strings.Clone(c.Name), strings.Clone(c.Phone), strings.Clone(c.Note)
 }
 
-// find returns the index of the contact that is the same person as c, or -1. A shared address is
-// not enough, since families and offices share one, so the names must match too. If no name matches
-// exactly, a missing name or a matching first name alone is accepted.
+// find returns the index of the contact that is the same person as c, or -1. Both an address and
+// the name must match, since families and offices share addresses. Failing an exact match, it
+// accepts a contact if either name is missing, or is just the other's first name.
 func (in *Import) find(c *Contact) int {
 	found, name := -1, c.nameWords()
 	for _, a := range c.Addresses {

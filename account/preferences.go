@@ -70,8 +70,8 @@ func (p *Preferences) setDefaultUndo(undo time.Duration) {
 	}
 }
 
-// encode returns the new record. It preserves unknown fields in old, which a newer Covey may have
-// set.
+// encode returns the new record. It preserves any unknown fields of the old record, which a newer
+// version of Covey may have set.
 func (p *Preferences) encode(old []byte) ([]byte, error) {
 	fields := make(map[string]json.RawMessage)
 	if old != nil {
@@ -170,8 +170,8 @@ func (u *User) Preferences() Preferences {
 	return p
 }
 
-// UpdatePreferences calls change with the current preferences, then validates and stores the result.
-// If another request updates them first, change is called again.
+// UpdatePreferences passes the current preferences to the change function, then validates and
+// stores the result. If another request updates them first, it calls the function again.
 func (u *User) UpdatePreferences(ctx context.Context, change func(*Preferences)) error {
 	if err := u.RequireLevel(directory.LevelSettings); err != nil {
 		return err

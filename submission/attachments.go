@@ -22,7 +22,7 @@ type Attachment struct {
 // errFilesGone means that attachments listed in Draft.Keep no longer exist.
 var errFilesGone = covey.Errorf(covey.NotFound, "the draft's attachments no longer exist")
 
-// files returns the parts of a message that a draft can keep as attachments. Their names are unique.
+// files returns the parts of a message that a draft can keep as attachments, with unique names.
 func (o *storedMessage) files() []display.File {
 	shown := display.Choose(o.Summary, display.Want{})
 	list := slices.Concat(shown.Files, shown.Invitations)
@@ -47,9 +47,9 @@ func (o *storedMessage) files() []display.File {
 	return list
 }
 
-// content opens a file returned by files.
+// content opens one of the parts that the files method returned.
 func (o *storedMessage) content(f display.File) (io.Reader, error) {
-	if f.Number == nil { // the message itself
+	if f.Number == nil { // the attachment is the whole message
 		return o.forwardable()
 	}
 	return f.Open(o.Source)
@@ -111,9 +111,9 @@ func (s *Session) attachmentSource(ctx context.Context, drafts string, d *Draft,
 	return o, err
 }
 
-// inlineImages finds images by Content-ID in the latest stored version of d, or else in the
-// original message. Missing images are skipped so that the text can still be saved. On success the
-// caller must call release after reading them.
+// inlineImages finds images by Content-ID in the latest stored version of d, or else in the message
+// being replied to or forwarded. Missing images are skipped so that the text can still be saved. On
+// success the caller must call release after reading the images.
 func (s *Session) inlineImages(ctx context.Context, ids []string, drafts string, d *Draft, previous []storedDraft) (list []File, release func(), err error) {
 	var sources []*storedMessage
 	release = func() {

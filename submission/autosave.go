@@ -46,8 +46,7 @@ type autosaveRecord struct {
 
 func autosaveKey(id string, chunk int) string { return fmt.Sprintf("%s.%02d", id, chunk) }
 
-// encodeAutosave splits d into record values. The caller must check for more than
-// maxAutosaveChunks.
+// encodeAutosave splits d into chunks, one per record. The caller must enforce maxAutosaveChunks.
 func encodeAutosave(d *Draft) [][]byte {
 	var b bytes.Buffer
 	z, _ := flate.NewWriter(&b, flate.BestSpeed) // none of these calls can fail
@@ -154,7 +153,7 @@ func (s *Session) Autosave(ctx context.Context, d *Draft) error {
 		return err
 	}
 	if old != nil && d.Tab != "" && recordVersion(old[0].Value) > d.Version {
-		return nil // a later request arrived first
+		return nil // a newer autosave has overtaken this request
 	}
 	if old == nil {
 		if sent, err := s.wasSent(ctx, d.ID); err == nil && sent {
@@ -177,8 +176,8 @@ func (s *Session) Autosave(ctx context.Context, d *Draft) error {
 	return s.mail.ChangeRecords(ctx, changes...)
 }
 
-// dropAutosave deletes a draft's autosave unless it is newer than version. If that fails, the next
-// flush cleans up.
+// dropAutosave deletes a draft's autosave unless it is newer than the given version. If deleting
+// fails, the next flush cleans up.
 func (s *Session) dropAutosave(ctx context.Context, id string, version int64) {
 	records, err := s.autosaveRecords(ctx, id)
 	if err != nil || records == nil || recordVersion(records[0].Value) > version {
@@ -198,7 +197,7 @@ func (s *Session) flushIfMany(ctx context.Context) {
 	if ids, err := s.Autosaves(ctx); err == nil && len(ids) >= maxAutosaves {
 		for _, id := range ids {
 			if err := s.FlushAutosave(ctx, id); err != nil {
-				s.cfg.Logger.Debug("cannot flush autosave", "err", err) // storage also limits the number of records
+				s.cfg.Logger.Debug("cannot flush autosave", "err", err) // tolerable, because storage also limits the number of records
 			}
 		}
 	}

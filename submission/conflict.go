@@ -28,7 +28,7 @@ func (s *Session) forkIfChanged(ctx context.Context, d *Draft) (bool, error) {
 	latest, ref, err := s.latestVersion(ctx, d.ID)
 	if err == nil && latest == nil { // another tab may have discarded the draft, and may yet undo that
 		if version, _ := s.tombstone(ctx, d.ID); d.BaseVersion > 0 && version > d.BaseVersion {
-			var sent bool // a draft that was sent in the meantime would be sent again under a new ID
+			var sent bool // do not fork a draft that has been sent, or it would be sent again under the new ID
 			if sent, err = s.wasSent(ctx, d.ID); !sent {
 				latest = &Fields{Version: version}
 			}
@@ -44,7 +44,7 @@ func (s *Session) forkIfChanged(ctx context.Context, d *Draft) (bool, error) {
 	return true, nil
 }
 
-// reconcile forks d if another tab changed it, and otherwise adds that tab's attachments.
+// reconcile forks d if another tab changed it, and otherwise adds attachments from other tabs.
 func (s *Session) reconcile(ctx context.Context, d *Draft) (forked bool, err error) {
 	if forked, err = s.forkIfChanged(ctx, d); forked || err != nil || d.Tab == "" {
 		return forked, err
@@ -80,7 +80,7 @@ func (s *Session) mergeAttachments(ctx context.Context, d *Draft) (stale bool, e
 }
 
 // latestVersion returns the newest fields of a draft: from its autosave, or else from the stored
-// draft (without the body). It returns nil if neither exists. ref is the stored draft's MessageRef.
+// draft (without the body), or nil if neither exists, along with the stored draft's MessageRef.
 func (s *Session) latestVersion(ctx context.Context, id string) (latest *Fields, ref string, err error) {
 	drafts, uid, err := s.findLatest(ctx, storage.Drafts, id)
 	if err != nil {
@@ -124,8 +124,8 @@ func (s *Session) StoredVersion(ctx context.Context, id string) int64 {
 // the user has meanwhile edited or discarded the message, or has sent it and undone the send.
 var ErrSuperseded = userError(covey.Conflict, "this message has since been edited, canceled or discarded. Nothing was sent")
 
-// checkSuperseded returns ErrSuperseded if the user has acted on a newer version than d. Without a
-// tab ID, d.Version is the time the request arrived, so it cannot be compared.
+// checkSuperseded returns ErrSuperseded if the user has acted on a newer version than d. It skips a
+// draft without a tab ID, whose Version is only the time at which the request arrived.
 func (s *Session) checkSuperseded(ctx context.Context, d *Draft) error {
 	if d.Tab == "" {
 		return nil
@@ -149,7 +149,7 @@ const tombstoneTTL = time.Hour
 
 func tombstoneKey(id string) string { return id + ".gone" }
 
-// tombstone returns the version recorded by writeTombstone, or 0.
+// tombstone returns the version at which a draft was discarded or its send was undone, or 0.
 func (s *Session) tombstone(ctx context.Context, id string) (int64, error) {
 	r, err := s.mail.Record(ctx, storage.LetterRecord, tombstoneKey(id))
 	if errors.Is(err, covey.NotFound) {

@@ -20,7 +20,7 @@ type Draft struct {
 	UID         covey.UID // the stored draft that the editor opened, if any
 	Source      string    // MessageRef of the forwarded message, if any
 	Keep        []string  // names of the attachments to keep from the stored draft or from Source
-	KnownFiles  []string  // names of the attachments that the editor has seen; any others are always kept
+	KnownFiles  []string  // names of the attachments that the editor has seen; those added by other tabs are always kept
 	BaseVersion int64     // the Version that the editor last loaded or saved
 
 	// Uploads yields new attachments. It is called at most once, and may be nil.
@@ -35,7 +35,7 @@ type Draft struct {
 	hadSentCopy bool // the message was already in Sent, so its copy fits within the quota
 }
 
-// keeps reports whether an attachment of the stored draft should be kept.
+// keeps reports whether an attachment of the stored draft belongs in the next version.
 func (d *Draft) keeps(name string) bool {
 	return slices.Contains(d.Keep, name) || !slices.Contains(d.KnownFiles, name)
 }
@@ -87,7 +87,7 @@ func (s *Session) findLatest(ctx context.Context, use storage.SpecialUse, id str
 }
 
 // openVersions opens Drafts and returns the stored versions of d, newest last. The list includes
-// d.UID even if another client wrote that message. On success the caller must close view.
+// d.UID even if another mail client wrote that message. On success the caller must close the view.
 func (s *Session) openVersions(ctx context.Context, d *Draft) (view *mailbox.View, list []storedDraft, err error) {
 	if _, view, err = s.mail.OpenSpecialFolder(ctx, storage.Drafts); err != nil {
 		return nil, nil, err
@@ -251,7 +251,7 @@ func (s *Session) appendDraft(ctx context.Context, folder string, d *Draft, prev
 	c.images = images
 	r, w := io.Pipe()
 	done := make(chan struct{})
-	go func() { // ends when the message is written or r is closed
+	go func() { // the goroutine ends when the message is written or r is closed
 		defer close(done)
 		_ = w.CloseWithError(c.writeTo(w))
 	}()

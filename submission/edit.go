@@ -15,7 +15,7 @@ import (
 // An Edit is a draft prepared for an editor.
 type Edit struct {
 	Draft
-	Files []Attachment // the attachments; the editor lists in Draft.Keep those that the user keeps
+	Files []Attachment // all attachments; the editor puts the names of those to keep in Draft.Keep
 
 	// PlainByDefault is true if the HTML has no formatting, so the editor should start in plain
 	// text.

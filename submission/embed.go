@@ -21,12 +21,12 @@ const (
 	maxMailLine  = 998                    // bytes (RFC 5322 section 2.1.1)
 )
 
-// An embedding decides which attached messages are written as message/rfc822. That type cannot be
-// encoded (RFC 2046 section 5.2.1), so it is used only for messages that any server can relay
-// unchanged.
+// An embedding decides which attached messages are written as message/rfc822. That type must not be
+// base64-encoded (RFC 2046 section 5.2.1), so it is used only for messages that any server can
+// relay unchanged.
 type embedding struct {
-	boundary string // of the enclosing message
-	used     int    // bytes counted toward the limit
+	boundary string // MIME boundary of the enclosing message
+	used     int    // bytes counted toward maxEmbedded or maxRequested
 
 	// requested is true if the user chose to forward as an attachment. In that case 8-bit text and
 	// a larger summary are allowed.

@@ -35,11 +35,11 @@ const draftField = "Covey-Draft"
 
 // Fields holds a message as the user typed it. Its JSON encoding is a stored format.
 type Fields struct {
-	ID   string `json:"-"` // from NewID; never changes, and becomes part of the Message-ID
+	ID   string `json:"-"` // from NewID; part of the Message-ID; the same for every saved version
 	Text string `json:"-"`
 	HTML string `json:"-"` // sanitized; empty for a plain text message
 
-	// TextMode is true if the user edits Text and HTML is derived from it. See reformat.
+	// TextMode is true if the user is editing Text, and the HTML is derived from it. See reformat.
 	TextMode bool `json:",omitempty"`
 
 	From, To, Cc, Bcc, Subject string
@@ -122,8 +122,8 @@ func (f *Fields) Sanitize() {
 }
 
 // SanitizeInput is like Sanitize, but returns an error if recipients or HTML exceed the limits. The
-// fields can then be shown to the user again but must not be saved. If the message was edited as
-// plain text, formatted is the HTML whose formatting should be kept (see reformat), or empty.
+// fields can then be shown again but must not be saved. For a message edited as plain text, the
+// formatted parameter may hold the HTML whose formatting should be kept (see reformat).
 func (f *Fields) SanitizeInput(formatted string) (err error) {
 	input := *f
 	f.Sanitize()

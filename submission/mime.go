@@ -25,8 +25,8 @@ var errTextTooLong = userError(covey.TooBig, fmt.Sprintf("This message is too lo
 // ErrTooManyFiles is returned for a draft with more than MaxFiles attachments.
 var ErrTooManyFiles = userError(covey.TooBig, fmt.Sprintf("A message can have at most %d attachments.", MaxFiles))
 
-// A composition is everything needed to write a draft as a MIME message. Equal compositions
-// produce equal bytes, which is how a resend is recognized.
+// A composition is everything needed to write a draft as a MIME message. Equal compositions produce
+// equal bytes, which lets the recipients' shards recognize a retry as a duplicate.
 type composition struct {
 	Fields
 	messageID     string

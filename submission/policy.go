@@ -38,8 +38,8 @@ func userError(kind covey.Kind, text string) error {
 	return covey.Errorf(kind, "%w", covey.Bound(text))
 }
 
-// CheckSender returns a *SenderError if user may not send as from. Any other error means that the
-// directory lookup failed.
+// CheckSender returns a *SenderError if the user may not send from the given address. Any other
+// error means that the directory lookup failed.
 func CheckSender(ctx context.Context, dir Directory, user *directory.Account, from covey.Address) error {
 	if owns, err := dir.Owns(ctx, user.ID, from); err != nil || owns {
 		return err

@@ -22,8 +22,8 @@ type Block struct {
 	Line, Lines int // zero-based first line and number of lines
 }
 
-// findBlocks looks for each formatted block of the sanitized HTML in text. It returns the blocks
-// that appear unchanged, in text order, and the rest as missing. Unformatted blocks are ignored.
+// findBlocks searches the plain text for each formatted block of the sanitized HTML. It returns the
+// blocks that appear unchanged, in order, and separately the rest. It ignores unformatted blocks.
 func findBlocks(text, rich string) (found []Block, missing []string) {
 	var blocks []string
 	display.RichBlocks(rich, func(block string) {
@@ -104,7 +104,7 @@ func (f *Fields) reformat(rich string) error {
 		take(block.Lines)
 		if strings.HasPrefix(block.HTML, "<div") || strings.HasPrefix(block.HTML, "<blockquote") {
 			b.WriteString(block.HTML)
-		} else { // it may be inline
+		} else { // the block may be an inline element
 			b.WriteString("<div>" + block.HTML + "</div>")
 		}
 	}
@@ -118,8 +118,8 @@ func (f *Fields) reformat(rich string) error {
 	return err
 }
 
-// Blocks returns the HTML that replaces ranges of Text when the user turns on formatting, or nil
-// unless TextMode is set. Images with no matching text go in a final block whose Lines is 0.
+// Blocks returns the HTML that replaces ranges of Text when the user turns on formatting. It
+// returns nil if TextMode is off. Images with no matching text go in a final block of 0 Lines.
 func (f *Fields) Blocks() []Block {
 	if !f.TextMode {
 		return nil

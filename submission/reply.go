@@ -34,7 +34,7 @@ func (m ReplyMode) Forwards() bool { return m == Forward || m == ForwardAsAttach
 // ReplyOptions are the parameters of Reply.
 type ReplyOptions struct {
 	Mode      ReplyMode
-	Folder    string // location of the original
+	Folder    string // Folder and UID locate the message being replied to or forwarded
 	UID       covey.UID
 	Signature string         // the user's signature; may be empty
 	Zone      *time.Location // for the date in the attribution line
@@ -55,7 +55,7 @@ func SignatureBlock(signature string) string {
 	return "\n\n" + compose.SignatureSeparator + "\n" + signature
 }
 
-// Reply fills in e, a new draft, as a reply to or a forward of a stored message.
+// Reply fills in the new draft e so that it replies to or forwards a stored message.
 func (s *Session) Reply(ctx context.Context, e *Edit, opts ReplyOptions) error {
 	o, err := s.openParts(ctx, opts.Folder, opts.UID)
 	if err != nil {
@@ -277,7 +277,7 @@ func (own ownAddresses) replyRecipients(h *message.Envelope, mode ReplyMode) (to
 	return to, addrlist.FormatAll(others(h.Cc))
 }
 
-// withOriginal calls fn for the message that f replies to or forwards, if there is one. fn receives
+// withOriginal calls fn for the message that f replies to or forwards, if there is one. It passes
 // the message's folder and the flag that applies (\Answered or $Forwarded). Errors are only logged,
 // because the worst outcome is a wrong flag.
 func (s *Session) withOriginal(ctx context.Context, f *Fields, fn func(view *mailbox.View, flag mailbox.Flags) error) {

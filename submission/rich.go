@@ -43,7 +43,7 @@ func checkHTML(source string) (string, error) {
 	return rich, nil
 }
 
-// EditorHTML rewrites sanitized HTML for an editor. imageURL returns the ImagePath URL for a Content-ID.
+// EditorHTML rewrites sanitized HTML for an editor, using imageURL to turn Content-IDs into URLs.
 func EditorHTML(rich string, imageURL func(id string) string) string {
 	out, _ := display.CleanRich(rich, display.RichOptions{Max: 8 * MaxHTML, Image: imagesAt(imageURL), Editor: true}) // rewriting URLs never reaches this limit
 	return out
@@ -51,9 +51,9 @@ func EditorHTML(rich string, imageURL func(id string) string) string {
 
 func cidURL(id string) string { return "cid:" + url.PathEscape(id) }
 
-// imagesAt returns a display.RichOptions.Image function that keeps only inline images. The function
-// at supplies the URL for each Content-ID. Remote images are dropped because they would let the
-// server that hosts them track readers.
+// imagesAt returns a display.RichOptions.Image function that keeps only inline images. Its argument
+// supplies the URL for each Content-ID. Remote images are dropped because they would let the server
+// that hosts them track readers.
 func imagesAt(at func(id string) string) func(src string) string {
 	return func(src string) string {
 		if id := imageID(src); id != "" {
@@ -121,6 +121,6 @@ func textToHTML(text string) string {
 // plainText converts sanitized HTML to its plain text alternative.
 func plainText(rich string) string {
 	text := "\n" + display.RichText(rich)
-	text = strings.ReplaceAll(text, "\n--\n", "\n"+compose.SignatureSeparator+"\n") // HTML has no space at the end of a line
+	text = strings.ReplaceAll(text, "\n--\n", "\n"+compose.SignatureSeparator+"\n") // restore the separator's trailing space, which HTML drops
 	return strings.TrimRight(text[1:], "\n")
 }

@@ -15,7 +15,7 @@ import (
 
 const (
 	maxScheduleAhead = 366 * 24 * time.Hour
-	maxPending       = storage.MaxRecords // an account cannot have more pending messages
+	maxPending       = storage.MaxRecords // the most pending messages that an account can have
 )
 
 // UndoDelay returns how long a message is held for a given undo period. It adds a third to allow
@@ -25,7 +25,7 @@ func UndoDelay(period time.Duration) time.Duration { return period * 4 / 3 }
 // CanSchedule reports whether the cluster level supports scheduling and undo.
 func (s *Session) CanSchedule() bool { return s.cfg.Delivery.Letters() }
 
-// CheckSendTime returns a covey.Invalid error unless at is within a year after now.
+// CheckSendTime returns a covey.Invalid error unless the send time is in the year following now.
 func CheckSendTime(at, now time.Time) error {
 	switch {
 	case !at.After(now):
@@ -95,7 +95,7 @@ func (s *Session) Status(ctx context.Context, id string) (result Result) {
 var ErrTooLate = covey.Errorf(covey.Denied, "the message has already been sent")
 
 // Cancel removes a pending message from the queue, moves it back to Drafts and returns its UID
-// there. number is Pending.Number, and may be 0 if the draft ID is given. Cancel is idempotent.
+// there. The number is Pending.Number, or may be 0 if the draft ID is given. Cancel is idempotent.
 func (s *Session) Cancel(ctx context.Context, number uint64, id string) (covey.UID, error) {
 	uid, err := s.dequeue(ctx, number, id)
 	if err != nil {
@@ -168,8 +168,8 @@ func (s *Session) moveBack(ctx context.Context, number uint64) (covey.UID, error
 	return placed.UID, err
 }
 
-// loadCanceled loads a draft that was removed from the queue, and clears the flag that sending it
-// set on the original message.
+// loadCanceled loads a draft that was removed from the queue. If sending it flagged the original
+// message as answered or forwarded, that flag is cleared.
 func (s *Session) loadCanceled(ctx context.Context, uid covey.UID) (*Draft, error) {
 	d, err := s.LoadDraft(ctx, uid, "")
 	if err == nil && !d.OriginalFlagged {
@@ -215,8 +215,8 @@ func (e *StillScheduledError) Error() string { return "message is still schedule
 func (e *StillScheduledError) Unwrap() error { return e.Err }
 
 // SendNow cancels a scheduled message and sends it right away. If sending fails, it tries to
-// restore the schedule and returns a *StillScheduledError. Any other error is as for Cancel if the
-// returned d is nil, and as for Send otherwise.
+// restore the schedule and returns a *StillScheduledError. For any other error, a nil d means that
+// canceling failed (see Cancel), and a non-nil d means that sending failed (see Send).
 func (s *Session) SendNow(ctx context.Context, number uint64, id string) (d *Draft, result Result, err error) {
 	scheduled, err := s.checkSendNow(ctx, number)
 	if err != nil {

@@ -23,11 +23,11 @@ const sendTimeout = time.Minute
 // A Copy describes what happened to the user's own copy of a sent message.
 type Copy uint8
 
-// The outcomes for the copy.
+// What can happen to the user's copy.
 const (
 	CopyInSent    Copy = iota
-	CopyInDrafts       // it could not be moved or deleted
-	CopyDiscarded      // the mailbox is over quota
+	CopyInDrafts       // the draft could not be moved to Sent or deleted
+	CopyDiscarded      // no copy was kept, because the mailbox is over quota
 )
 
 // A Result describes a message that was accepted for delivery.
@@ -51,7 +51,7 @@ func (e *UnsentError) Unwrap() error { return e.Err }
 // A ChangedError reports that a different version of the draft has already been sent. The Draft has
 // been given a new ID and is not stored, so the front end should return it to the editor.
 type ChangedError struct {
-	LostFiles bool // its attachments have to be added again
+	LostFiles bool // the draft's attachments have to be added again
 }
 
 // Error implements error.
@@ -116,7 +116,7 @@ func (s *Session) submit(ctx context.Context, d *Draft) (Result, error) {
 	if err == nil {
 		err = s.deliver(ctx, saved, t)
 	}
-	if covey.KindOf(err) == covey.Unknown { // if the command did commit, it moved the draft to Sent
+	if covey.KindOf(err) == covey.Unknown { // if the message was queued after all, the same command moved the draft to Sent
 		if sent, checkErr := s.wasSent(ctx, d.ID); checkErr == nil && sent {
 			return s.Status(ctx, d.ID), nil
 		}

@@ -42,8 +42,8 @@ func (s *Session) clearDraftFlags(ctx context.Context, uid covey.UID) error {
 	return err
 }
 
-// leaveInDrafts handles a delivered message whose draft could not be removed. It calls ReplyLost,
-// so that the recipients' shards treat a second send of the draft as a duplicate.
+// leaveInDrafts handles a delivered message whose draft could not be removed. It reports this as a
+// lost reply, so that the recipients' shards treat a second send of the draft as a duplicate.
 func (s *Session) leaveInDrafts(t *transaction, err error) Copy {
 	s.cfg.Delivery.ReplyLost(t.receipt)
 	s.cfg.Logger.Warn("cannot remove sent message from Drafts", "account", s.user.Account.Address.String(), "err", err)
@@ -158,7 +158,7 @@ func (s *Session) differsFromSent(ctx context.Context, d *Draft) (bool, error) {
 	text, err := o.text(ours)
 	normalize := func(text string) string { return rawheader.CollapseSpace(compose.Flow(text, maxTextPart)) } // storing changes the spacing
 	same := normalize(text) == normalize(d.Text) && sent.Subject == d.Subject && sent.To == d.To && sent.Cc == d.Cc &&
-		sameAddresses(rawheader.Get(header, "Bcc"), d.Bcc) && len(d.Keep) <= len(o.files()) // draftHeader omits Bcc
+		sameAddresses(rawheader.Get(header, "Bcc"), d.Bcc) && len(d.Keep) <= len(o.files()) // Bcc comes from the header, because draftHeader omits it
 	return err == nil && !same, err
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/covey-mail/covey/webmail/unwrap"
 )
 
-// A storedMessage is an open draft, sent copy or original. Its view must be closed.
+// A storedMessage is an open message, such as a draft or a copy in Sent. Its view must be closed.
 type storedMessage struct {
 	*mailbox.Opened
 	attachable bool // makes the files method also list the message itself
@@ -97,7 +97,7 @@ func (o *storedMessage) ref() string {
 	return MessageRef(&box, o.Message.UID)
 }
 
-// fields returns the contents of the Covey-Draft field. ours is false if there is none.
+// fields returns the contents of the Covey-Draft header field, and whether the message has one.
 func (o *storedMessage) fields() (f Fields, ours bool, err error) {
 	header, err := o.Header()
 	if err == nil {
@@ -147,7 +147,7 @@ func (o *storedMessage) html(ours bool) (string, error) {
 	return cleanHTML(strings.TrimSpace(textclean.Lines(strings.ReplaceAll(text, quoteTag, "<blockquote>")))), err
 }
 
-// text returns the plain text body of a draft, with one line per paragraph if we wrote it.
+// text returns the plain text body of a draft, with one line per paragraph if Covey wrote it.
 func (o *storedMessage) text(ours bool) (string, error) {
 	shown := display.Choose(o.Summary, display.Want{Text: true})
 	if !ours && shown.HTML { // the html method found no text in the HTML body
@@ -164,7 +164,7 @@ func (o *storedMessage) text(ours bool) (string, error) {
 	return compose.Unflow(text), err
 }
 
-// readPart returns the first body part in shown.
+// readPart returns the content of the first body part that was chosen for display.
 func (o *storedMessage) readPart(shown *display.Shown) (string, error) {
 	r, err := shown.Body[0].Open(o.Source)
 	if err != nil {

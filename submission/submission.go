@@ -64,8 +64,8 @@ type draftKey struct {
 // lockTimeout is how long a request waits for another request on the same draft.
 const lockTimeout = 15 * time.Second
 
-// New returns a Service. Once a message is stored, its delivery continues under ctx even if the
-// request is canceled.
+// New returns a Service. Once a message is stored, its delivery uses ctx, and so continues even if
+// the request is canceled.
 func New(ctx context.Context, cfg Config) *Service {
 	return &Service{cfg: cfg, baseCtx: ctx, locks: keylimit.New[draftKey](1, lockTimeout)}
 }
@@ -81,8 +81,8 @@ type Client struct {
 	// Identity formats one of the user's addresses with their display name.
 	Identity func(covey.Address) string
 
-	// Reserve reserves memory before a stored message is processed. encoded is the stored size of
-	// the summary. An error aborts the operation.
+	// Reserve reserves memory before a stored message is processed. The encoded parameter is the
+	// stored size of the summary. An error aborts the operation.
 	Reserve func(ctx context.Context, summary *message.Summary, encoded int) error
 }
 

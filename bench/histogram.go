@@ -16,30 +16,30 @@ type histogram struct {
 }
 
 const (
-	subBits = 7
-	sub     = 1 << subBits
-	maxBits = 42 // the largest latency is 2^42 ns, or 73 minutes
-	buckets = (maxBits-subBits-1)*sub + 2*sub
+	subBits    = 7
+	subBuckets = 1 << subBits
+	maxBits    = 42 // the largest latency is 2^42 ns, or 73 minutes
+	buckets    = (maxBits-subBits-1)*subBuckets + 2*subBuckets
 )
 
 // bucket returns the index of the bucket for v. Each value below 256 ns has its own bucket. Above
 // that, each doubling of the value is divided into 128 buckets.
 func bucket(v time.Duration) int {
 	u := min(uint64(max(v, 0)), 1<<maxBits-1)
-	if u < 2*sub {
+	if u < 2*subBuckets {
 		return int(u)
 	}
 	shift := bits.Len64(u) - (subBits + 1)
-	return shift*sub + int(u>>shift)
+	return shift*subBuckets + int(u>>shift)
 }
 
 // highest returns the largest value in bucket i.
 func highest(i int) time.Duration {
-	if i < 2*sub {
+	if i < 2*subBuckets {
 		return time.Duration(i)
 	}
-	shift := i/sub - 1
-	return time.Duration(i-shift*sub+1)<<shift - 1
+	shift := i/subBuckets - 1
+	return time.Duration(i-shift*subBuckets+1)<<shift - 1
 }
 
 func (h *histogram) add(v time.Duration) {

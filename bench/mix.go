@@ -336,7 +336,7 @@ type period struct {
 // target returns a target that records failed connection attempts.
 func (p *period) target(cfg Config, worker int) *target {
 	t := newTarget(cfg, worker)
-	t.onFailure = p.rec.addMissed
+	t.onFailure = p.rec.addConnectFailure
 	return t
 }
 
@@ -361,7 +361,7 @@ func (p *period) run(ctx context.Context, r *rand.Rand) (*MixLoad, error) {
 	defer cancelLoad()
 	sessions, cancelSessions := context.WithCancelCause(ctx)
 	defer cancelSessions(nil)
-	for s := range streams {
+	for s := range numStreams {
 		rng := rand.New(rand.NewPCG(r.Uint64(), uint64(s)))
 		p.work.Go(func() { p.arrivals(sessions, s, rng) })
 	}

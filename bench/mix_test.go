@@ -395,9 +395,9 @@ func TestMixWaitsForMailboxes(t *testing.T) {
 			}
 		}
 	})
-	held, err := readyMix(t, shortMix(t, "127.0.0.1:1", pop3)).scan(t.Context(), "count mail", mailboxReader.messages)
-	if err != nil || sum(held) != int64(3*len(held)) || asked.Load() != int64(len(held))+1 {
-		t.Errorf("%d messages, asked %d times: %v", sum(held), asked.Load(), err)
+	counts, err := readyMix(t, shortMix(t, "127.0.0.1:1", pop3)).scan(t.Context(), "count mail", mailboxReader.messages)
+	if err != nil || sum(counts) != int64(3*len(counts)) || asked.Load() != int64(len(counts))+1 {
+		t.Errorf("%d messages, asked %d times: %v", sum(counts), asked.Load(), err)
 	}
 }
 

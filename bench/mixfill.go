@@ -31,7 +31,7 @@ func (m *mix) prepare(ctx context.Context) (filled int64, err error) {
 	if m.cfg.Empty {
 		action, phase = mailboxReader.empty, "empty mailboxes"
 	}
-	held, err := m.scan(ctx, phase, action)
+	counts, err := m.scan(ctx, phase, action)
 	if err != nil {
 		return 0, err
 	}
@@ -42,11 +42,11 @@ func (m *mix) prepare(ctx context.Context) (filled int64, err error) {
 	if err := m.checkOutbound(ctx); err != nil {
 		return 0, err
 	}
-	m.mailboxCounts = held
+	m.mailboxCounts = counts
 	plan, missing := m.plan(), make([]int, m.cfg.Users)
 	for i := range plan {
-		if missing[i] = plan[i] - held[i]; missing[i] < 0 { // a load has already run on these mailboxes
-			return 0, m.checkSteady(held)
+		if missing[i] = plan[i] - counts[i]; missing[i] < 0 { // a load has already run on these mailboxes
+			return 0, m.checkSteady(counts)
 		}
 	}
 	if err := m.fill(ctx, missing); err != nil {
@@ -142,16 +142,16 @@ func withHint(err error) error {
 func (m *mix) waitFilled(ctx context.Context, plan []int) error {
 	arrived := int64(-1)
 	for begin := time.Now(); ; {
-		held, err := m.scan(ctx, "count mail", mailboxReader.messages)
+		counts, err := m.scan(ctx, "count mail", mailboxReader.messages)
 		if err != nil {
 			return err
 		}
-		if now := sum(held); now > arrived {
+		if now := sum(counts); now > arrived {
 			arrived, begin = now, time.Now()
 		}
 		wrong := 0
 		for i := range plan {
-			if held[i] != plan[i] {
+			if counts[i] != plan[i] {
 				wrong++
 			}
 		}
@@ -173,9 +173,9 @@ func sum(list []int) (n int64) {
 }
 
 // checkSteady returns an error unless the message counts match the steady state of the workload.
-func (m *mix) checkSteady(held []int) error {
-	want, users := m.profile.filled, float64(len(held))
-	mean := float64(sum(held)) / users
+func (m *mix) checkSteady(counts []int) error {
+	want, users := m.profile.steadyCounts, float64(len(counts))
+	mean := float64(sum(counts)) / users
 	// Allow four standard errors, plus a margin because a load can end at any moment.
 	if allowed := 4*want.deviation()/math.Sqrt(users) + 0.2*want.mean(); math.Abs(mean-want.mean()) > allowed {
 		return covey.Errorf(covey.Invalid, "the mailboxes hold %.2f messages on average, but this workload needs %.2f: use --empty to delete all their mail and refill them", mean, want.mean())
@@ -183,7 +183,7 @@ func (m *mix) checkSteady(held []int) error {
 	if len(want) == 1 { // IMAP profiles: new mail accumulates until the user's next session
 		return nil
 	}
-	if n, got, expected := want.maxGap(held); math.Abs(got-expected) > 2/math.Sqrt(users)+0.15 {
+	if n, got, expected := want.maxGap(counts); math.Abs(got-expected) > 2/math.Sqrt(users)+0.15 {
 		return covey.Errorf(covey.Invalid, "%.0f %% of the mailboxes hold at most %d messages, but this workload needs %.0f %%: use --empty to delete all their mail and refill them", 100*got, n, 100*expected)
 	}
 	return nil
@@ -286,7 +286,7 @@ func (s *imapSession) empty() (left int, err error) {
 // scan logs in to each mailbox, runs the given mailboxReader method, and returns the message
 // counts. Once the first load step has started, scan skips nodes that do not respond.
 func (m *mix) scan(ctx context.Context, phase string, end func(mailboxReader) (int, error)) ([]int, error) {
-	held := make([]int, m.cfg.Users)
+	counts := make([]int, m.cfg.Users)
 	err := m.forEachUser(ctx, phase, func(ctx context.Context, worker int) (func(int) error, func()) {
 		to := newTarget(m.reading, worker)
 		s := m.reader(to)
@@ -300,7 +300,7 @@ func (m *mix) scan(ctx context.Context, phase string, end func(mailboxReader) (i
 				return err
 			}
 			m.logins.observe(login, time.Since(began), 0, nil)
-			held[user], err = end(s)
+			counts[user], err = end(s)
 			return err
 		}
 		return func(user int) error {
@@ -322,7 +322,7 @@ func (m *mix) scan(ctx context.Context, phase string, end func(mailboxReader) (i
 			return nil
 		}, s.close
 	})
-	return held, err
+	return counts, err
 }
 
 // last returns the address of the most recent connection.
@@ -366,7 +366,7 @@ func (m *mix) plan() []int {
 	r := rand.New(rand.NewPCG(m.cfg.Seed, 4))
 	plan := make([]int, m.cfg.Users)
 	for i := range plan {
-		plan[i] = m.profile.filled.draw(r)
+		plan[i] = m.profile.steadyCounts.draw(r)
 	}
 	return plan
 }
@@ -398,12 +398,12 @@ func (m *mix) resetMailboxes(ctx context.Context) error {
 func (m *mix) waitQuiet(ctx context.Context, want []int) ([]int, error) {
 	before := int64(-1)
 	for since := time.Now(); ; {
-		held, err := m.scan(ctx, "wait for pending deliveries", mailboxReader.messages)
-		switch now := sum(held) + m.remote.total(); {
+		counts, err := m.scan(ctx, "wait for pending deliveries", mailboxReader.messages)
+		switch now := sum(counts) + m.remote.total(); {
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
-		case err == nil && now == before && (missing(want, held) == 0 || time.Since(since) > m.settleTimeout):
-			return held, nil
+		case err == nil && now == before && (missing(want, counts) == 0 || time.Since(since) > m.settleTimeout):
+			return counts, nil
 		case err == nil && now == before:
 		case err == nil:
 			before, since = now, time.Now()

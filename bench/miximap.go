@@ -54,8 +54,8 @@ type imapClient struct {
 // maxUIDs limits the number of UIDs that an imapClient tracks.
 const maxUIDs = 10_000
 
-// browse runs the IMAP session of a mail client that leaves mail on the server.
-func (v *mixSession) browse(ctx context.Context) error {
+// runIMAP runs the IMAP session of a mail client that leaves mail on the server.
+func (v *mixSession) runIMAP(ctx context.Context) error {
 	user, release, ok := v.mailboxes.acquire(v.stream, v.rng)
 	if !ok {
 		return errAllOpen

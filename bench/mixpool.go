@@ -60,7 +60,7 @@ func (b *mailboxPool) acquire(s stream, r *rand.Rand) (user int, release func(),
 	defer b.mu.Unlock()
 	// If no mailbox in the retry pool is due, fall back to the random pool, because the session
 	// must start on schedule.
-	if s == nextCheck {
+	if s == repeatCheck {
 		if user, ok := b.dueLocked(); ok {
 			b.busy[user] = true
 			return user, func() { b.put(user) }, true

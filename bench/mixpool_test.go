@@ -14,14 +14,14 @@ func TestBoxesHaveOneSession(t *testing.T) {
 		b := newMailboxPool(users, &sm01, time.Minute, r)
 		open := make(map[int]func())
 		for range 3 {
-			user, release, ok := b.acquire(nextCheck, r)
+			user, release, ok := b.acquire(repeatCheck, r)
 			if !ok || open[user] != nil {
 				t.Fatalf("mailbox %d twice", user)
 			}
 			open[user] = release
 		}
 		for range 10 {
-			if user, release, ok := b.acquire(nextCheck, r); ok && open[user] != nil {
+			if user, release, ok := b.acquire(repeatCheck, r); ok && open[user] != nil {
 				t.Fatalf("mailbox %d twice", user)
 			} else if ok {
 				open[user] = release
@@ -37,11 +37,11 @@ func TestBoxesHaveOneSession(t *testing.T) {
 			}
 			release()
 		}
-		if user, _, _ := b.acquire(nextCheck, r); !retry[user] {
+		if user, _, _ := b.acquire(repeatCheck, r); !retry[user] {
 			t.Errorf("mailbox %d again at once", user)
 		}
 		<-time.After(time.Minute)
-		if user, _, _ := b.acquire(nextCheck, r); retry[user] {
+		if user, _, _ := b.acquire(repeatCheck, r); retry[user] {
 			t.Errorf("mailbox %d, which is not due", user)
 		}
 	})
@@ -61,12 +61,12 @@ func TestChecksOfTheRetryPool(t *testing.T) {
 			}
 			reserved := b.retry[0].user
 			b.reserve(reserved)
-			rate := m.profile.rates[nextCheck] * float64(m.cfg.Users) * load * m.cfg.Compression
+			rate := m.profile.rates[repeatCheck] * float64(m.cfg.Users) * load * m.cfg.Compression
 			const checks = 3000
 			there := 0
 			for range checks {
 				<-time.After(time.Duration(r.ExpFloat64() / rate * float64(time.Second)))
-				user, release, ok := b.acquire(nextCheck, r)
+				user, release, ok := b.acquire(repeatCheck, r)
 				if !ok || user == reserved {
 					t.Fatalf("mailbox %d, %v", user, ok)
 				}

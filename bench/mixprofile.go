@@ -10,10 +10,10 @@ import (
 type profile struct {
 	name           string
 	label          string // title of the results
-	rates          [streams]float64
+	rates          [numStreams]float64
 	sizes          distribution // message sizes in bytes
 	recipients     distribution // recipients per message
-	filled         distribution // messages per mailbox in the steady state
+	steadyCounts   distribution // messages per mailbox in the steady state
 	remoteShare    float64
 	modemShare     float64 // fraction of users on a modem
 	retryShare     float64 // fraction of mailboxes that are polled repeatedly
@@ -34,14 +34,14 @@ var profiles = []*profile{&sm01, &imapProfile, &today}
 // mail server spend reading). Mail is sent and received as in sm01, but over a LAN. Mailboxes hold
 // 30 messages, as in Dovecot's imaptest.
 var imapProfile = profile{
-	name:        "imap",
-	label:       "SM01-profile mail read via IMAP, not a SPECmail result",
-	rates:       [streams]float64{fromUsers: sm01.rates[fromUsers], fromRemote: sm01.rates[fromRemote], firstCheck: 4.8 / 3600},
-	sizes:       sm01.sizes,
-	recipients:  sm01.recipients,
-	filled:      distribution{{30, 100}},
-	remoteShare: sm01.remoteShare,
-	protocol:    IMAP, actions: 12, keeps: 30,
+	name:         "imap",
+	label:        "SM01-profile mail read via IMAP, not a SPECmail result",
+	rates:        [numStreams]float64{fromUsers: sm01.rates[fromUsers], fromRemote: sm01.rates[fromRemote], firstCheck: 4.8 / 3600},
+	sizes:        sm01.sizes,
+	recipients:   sm01.recipients,
+	steadyCounts: distribution{{30, 100}},
+	remoteShare:  sm01.remoteShare,
+	protocol:     IMAP, actions: 12, keeps: 30,
 }
 
 // The today profile is imapProfile with the message sizes that Deutsche Telekom measured on a
@@ -55,21 +55,21 @@ var today = profile{
 	sizes: distribution{
 		{700, 0.9}, {2500, 22.4}, {7000, 7.9}, {22_000, 35.1}, {70_000, 15.6}, {220_000, 13.8}, {700_000, 1.6}, {4_750_000, 2.8},
 	},
-	recipients:  sm01.recipients,
-	filled:      distribution{{30, 100}},
-	remoteShare: sm01.remoteShare,
-	protocol:    IMAP, actions: 12, keeps: 30, idleShare: 0.5,
+	recipients:   sm01.recipients,
+	steadyCounts: distribution{{30, 100}},
+	remoteShare:  sm01.remoteShare,
+	protocol:     IMAP, actions: 12, keeps: 30, idleShare: 0.5,
 }
 
 // A stream is one kind of session. Sessions arrive independently of each other.
 type stream int
 
 const (
-	fromUsers  stream = iota // a user sends a message
-	fromRemote               // a remote server delivers a message
-	firstCheck               // a user reads new mail
-	nextCheck                // a user checks again soon afterwards, usually finding nothing
-	streams
+	fromUsers   stream = iota // a user sends a message
+	fromRemote                // a remote server delivers a message
+	firstCheck                // a user reads new mail
+	repeatCheck               // a user checks again soon afterwards, usually finding nothing
+	numStreams
 )
 
 // modemRate is the throughput of a 56 kbit/s modem in bytes per second.
@@ -81,9 +81,9 @@ const modemRate = 6000
 var sm01 = profile{
 	name:  "sm01",
 	label: "SM01-profile load, not a SPECmail result",
-	rates: [streams]float64{
+	rates: [numStreams]float64{
 		fromUsers: 2 * 0.15 / 3600, fromRemote: 2 * 0.9 * 0.15 / 3600,
-		firstCheck: 1 * 0.15 / 3600, nextCheck: 3 * 0.15 / 3600,
+		firstCheck: 1 * 0.15 / 3600, repeatCheck: 3 * 0.15 / 3600,
 	},
 	sizes: distribution{
 		{1000, 10.20}, {2000, 30.71}, {3000, 20.59}, {4000, 10.78}, {5000, 5.88}, {6000, 3.74}, {10_000, 7.44},
@@ -93,7 +93,7 @@ var sm01 = profile{
 		{1, 85.73}, {2, 1.66}, {3, 1.49}, {4, 1.34}, {5, 1.20}, {6, 1.08}, {7, 0.97}, {8, 0.88}, {9, 0.79}, {10, 0.71},
 		{11, 0.64}, {12, 0.58}, {13, 0.52}, {14, 0.47}, {15, 0.42}, {16, 0.38}, {17, 0.34}, {18, 0.31}, {19, 0.28}, {20, 0.21},
 	},
-	filled:         steadyState(0.925, 3.7, 1, 0.3, 3),
+	steadyCounts:   steadyState(0.925, 3.7, 1, 0.3, 3),
 	remoteShare:    0.9,
 	modemShare:     0.9,
 	retryShare:     0.075,
@@ -151,11 +151,11 @@ func (s distribution) deviation() float64 {
 
 // maxGap compares the observed message counts with s, whose values must be 0, 1, 2 and so on. It
 // returns the value at which their cumulative distributions differ most, and both fractions there.
-func (s distribution) maxGap(held []int) (value int, got, expected float64) {
+func (s distribution) maxGap(counts []int) (value int, got, expected float64) {
 	have := make([]float64, len(s))
-	for _, n := range held {
+	for _, n := range counts {
 		if n < len(s) {
-			have[n] += 1 / float64(len(held))
+			have[n] += 1 / float64(len(counts))
 		}
 	}
 	total, gap, sum, want := s.sum(), -1.0, 0.0, 0.0

@@ -18,13 +18,13 @@ func TestSM01AsPublished(t *testing.T) {
 		"mail from users a second":      {p.rates[fromUsers] * 1e6, 83.33, 0.01},
 		"mail from elsewhere a second":  {p.rates[fromRemote] * 1e6, 75, 0.01},
 		"first checks a second":         {p.rates[firstCheck] * 1e6, 41.67, 0.01},
-		"next checks a second":          {p.rates[nextCheck] * 1e6, 125, 0.01},
+		"next checks a second":          {p.rates[repeatCheck] * 1e6, 125, 0.01},
 		"sessions of 1,000 users":       {p.rate(1000, 1), 0.325, 0.001},
-		"empty mailboxes, %":            {p.filled[0].weight, 26.50, 0.01},
-		"mailboxes with 1 message, %":   {p.filled[1].weight, 16.11, 0.01},
-		"mailboxes with 10 messages, %": {p.filled[10].weight, 1.80, 0.01},
-		"mailboxes with 29 messages, %": {p.filled[29].weight, 0.02, 0.01},
-		"messages in a mailbox":         {p.filled.mean(), 3.41, 0.01},
+		"empty mailboxes, %":            {p.steadyCounts[0].weight, 26.50, 0.01},
+		"mailboxes with 1 message, %":   {p.steadyCounts[1].weight, 16.11, 0.01},
+		"mailboxes with 10 messages, %": {p.steadyCounts[10].weight, 1.80, 0.01},
+		"mailboxes with 29 messages, %": {p.steadyCounts[29].weight, 0.02, 0.01},
+		"messages in a mailbox":         {p.steadyCounts.mean(), 3.41, 0.01},
 	} {
 		if math.Abs(tt.got-tt.want) > tt.within {
 			t.Errorf("%s: %g, want %g", name, tt.got, tt.want)

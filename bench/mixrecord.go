@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// A function is a kind of request with its own response time limit.
-type function int
+// A requestKind is a kind of request with its own response time limit.
+type requestKind int
 
 const (
-	smtpConnect function = iota
+	smtpConnect requestKind = iota
 	smtpData
 	popConnect
 	popStatus
@@ -22,7 +22,7 @@ const (
 	imapFetch
 	login
 	delivery
-	functions
+	numRequestKinds
 )
 
 // Response time limits. Data transfers get extra time, assuming half of the modem speed.
@@ -37,28 +37,28 @@ const (
 	transferWithin = "5 s + size at 3 kB/s"
 )
 
-// functionRows lists the result rows in order. Rows for POP3 or IMAP appear only if the profile
+// requestRows lists the result rows in order. Rows for POP3 or IMAP appear only if the profile
 // uses that protocol. Logins have no response time limit; they are shown because their cost depends
 // on the password hash.
-var functionRows = [functions]struct {
+var requestRows = [numRequestKinds]struct {
 	name, limit string
 	reads       Protocol
 	needed      float64
 }{
-	smtpConnect: {"SMTP connect", replyWithin, "", neededWithin},
-	smtpData:    {"SMTP data", transferWithin, "", neededWithin},
-	popConnect:  {"POP connect", replyWithin, POP3, neededWithin},
-	popStatus:   {"POP status", replyWithin, POP3, neededWithin},
-	popRetrieve: {"POP retrieve", transferWithin, POP3, neededWithin},
-	popDelete:   {"POP delete", replyWithin, POP3, neededWithin},
-	imapConnect: {"IMAP connect", replyWithin, IMAP, neededWithin},
-	imapCommand: {"IMAP command", replyWithin, IMAP, neededWithin},
-	imapFetch:   {"IMAP fetch body", transferWithin, IMAP, neededWithin},
+	smtpConnect: {"SMTP connect", replyWithin, "", requiredPercent},
+	smtpData:    {"SMTP data", transferWithin, "", requiredPercent},
+	popConnect:  {"POP connect", replyWithin, POP3, requiredPercent},
+	popStatus:   {"POP status", replyWithin, POP3, requiredPercent},
+	popRetrieve: {"POP retrieve", transferWithin, POP3, requiredPercent},
+	popDelete:   {"POP delete", replyWithin, POP3, requiredPercent},
+	imapConnect: {"IMAP connect", replyWithin, IMAP, requiredPercent},
+	imapCommand: {"IMAP command", replyWithin, IMAP, requiredPercent},
+	imapFetch:   {"IMAP fetch body", transferWithin, IMAP, requiredPercent},
 	login:       {loginRow, "", "", 0},
-	delivery:    {"delivery time", "60 s", "", neededWithin},
+	delivery:    {"delivery time", "60 s", "", requiredPercent},
 }
 
-func limitOf(f function, size int64) time.Duration {
+func limitOf(f requestKind, size int64) time.Duration {
 	switch f {
 	case delivery:
 		return deliveryLimit
@@ -70,42 +70,42 @@ func limitOf(f function, size int64) time.Duration {
 
 // A mixRecorder collects the measurements of one load. It is safe for concurrent use.
 type mixRecorder struct {
-	mu          sync.Mutex // guards the following fields
-	seen        [functions]observed
-	done        int64 // measured sessions that succeeded
-	failed      int64
-	notStarted  int64 // failed sessions that the generator could not start
-	interrupted int64
-	all         int64
-	allFailed   int64
-	classes     classes
-	missed      map[string]int64 // failed connection attempts by address, if there are several addresses
-	failedAt    map[string]int64 // failed sessions by server address
-	begin       time.Time
-	moments     []MixMoment // intervals of equal length
+	mu              sync.Mutex // guards the following fields
+	seen            [numRequestKinds]observed
+	done            int64 // measured sessions that succeeded
+	failed          int64
+	notStarted      int64 // failed sessions that the generator could not start
+	interrupted     int64
+	all             int64
+	allFailed       int64
+	classes         classes
+	connectFailures map[string]int64 // failed connection attempts by address, if there are several addresses
+	failedAt        map[string]int64 // failed sessions by server address
+	begin           time.Time
+	intervals       []MixMoment // intervals of equal length
 }
 
-// mixMoments is the maximum number of timeline intervals. Each lasts at least one second.
-const mixMoments = 120
+// maxIntervals is the maximum number of timeline intervals. Each lasts at least one second.
+const maxIntervals = 120
 
 func newMixRecorder(begin time.Time, duration time.Duration) *mixRecorder {
-	r := &mixRecorder{classes: make(classes), missed: make(map[string]int64), failedAt: make(map[string]int64), begin: begin}
-	if n := min(int(duration/time.Second), mixMoments); n > 0 {
-		r.moments = make([]MixMoment, n)
-		for i := range r.moments {
-			r.moments[i].Seconds = duration.Seconds() / float64(n)
+	r := &mixRecorder{classes: make(classes), connectFailures: make(map[string]int64), failedAt: make(map[string]int64), begin: begin}
+	if n := min(int(duration/time.Second), maxIntervals); n > 0 {
+		r.intervals = make([]MixMoment, n)
+		for i := range r.intervals {
+			r.intervals[i].Seconds = duration.Seconds() / float64(n)
 		}
 	}
 	return r
 }
 
-// nowLocked returns the current interval, or the last one if the load has ended.
-func (r *mixRecorder) nowLocked() *MixMoment {
-	if len(r.moments) == 0 {
+// currentIntervalLocked returns the current interval, or the last one if the load has ended.
+func (r *mixRecorder) currentIntervalLocked() *MixMoment {
+	if len(r.intervals) == 0 {
 		return new(MixMoment)
 	}
-	i := int(time.Since(r.begin).Seconds() / r.moments[0].Seconds)
-	return &r.moments[min(max(i, 0), len(r.moments)-1)]
+	i := int(time.Since(r.begin).Seconds() / r.intervals[0].Seconds)
+	return &r.intervals[min(max(i, 0), len(r.intervals)-1)]
 }
 
 // observed holds the response times of one kind of request.
@@ -117,7 +117,7 @@ type observed struct {
 
 // observe records one request. size is the size of the message transferred, if any. An interrupted
 // request counts only if it was already late. A request that never reached the server is ignored.
-func (r *mixRecorder) observe(f function, took time.Duration, size int64, err error) {
+func (r *mixRecorder) observe(f requestKind, took time.Duration, size int64, err error) {
 	limit := limitOf(f, size)
 	if isInterrupt(err) && took <= limit || notStarted(err) {
 		return
@@ -131,7 +131,7 @@ func (r *mixRecorder) observe(f function, took time.Duration, size int64, err er
 	if err == nil && took <= limit {
 		r.seen[f].within++
 	} else if err == nil {
-		r.nowLocked().Late++
+		r.currentIntervalLocked().Late++
 	}
 }
 
@@ -144,8 +144,8 @@ var (
 
 func isInterrupt(err error) bool { return errors.Is(err, errInterrupted) }
 
-// attribute returns err, unless ctx has ended, in which case it replaces err with the reason.
-func attribute(ctx context.Context, err error) error {
+// replaceIfCanceled returns err, unless ctx has ended, in which case it replaces err with the reason.
+func replaceIfCanceled(ctx context.Context, err error) error {
 	switch {
 	case err == nil || ctx.Err() == nil:
 		return err
@@ -162,10 +162,10 @@ func (r *mixRecorder) session(measured bool, took time.Duration, err error) {
 	r.all++
 	switch {
 	case err == nil:
-		r.nowLocked().Done++
+		r.currentIntervalLocked().Done++
 	case !isInterrupt(err):
 		r.allFailed++
-		r.nowLocked().Failed++
+		r.currentIntervalLocked().Failed++
 	}
 	switch {
 	case !measured:
@@ -182,10 +182,10 @@ func (r *mixRecorder) session(measured bool, took time.Duration, err error) {
 	}
 }
 
-func (r *mixRecorder) addMissed(addr string) {
+func (r *mixRecorder) addConnectFailure(addr string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.missed[addr]++
+	r.connectFailures[addr]++
 }
 
 func (r *mixRecorder) addFailedAt(addr string) {

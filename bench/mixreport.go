@@ -156,12 +156,12 @@ func (r *MixResult) behavior() []setting {
 	list := []setting{
 		{"messages sent per user in the peak hour", hourly(fromUsers)},
 		{"messages from other servers, per user", hourly(fromRemote)},
-		{"POP3 or IMAP sessions per user", hourly(firstCheck, nextCheck)},
-		{"repeat checks among those sessions", hourly(nextCheck)},
+		{"POP3 or IMAP sessions per user", hourly(firstCheck, repeatCheck)},
+		{"repeat checks among those sessions", hourly(repeatCheck)},
 		{"mean recipients per message", fmt.Sprintf("%.2f", p.recipients.mean())},
 		{"remote recipients in mail sent by users", fmt.Sprintf("%g %%", p.remoteShare*100)},
 		{"mean message size (1 kB is 1,000 bytes)", fmt.Sprintf("%.1f kB", p.sizes.mean()/1000)},
-		{"mean messages per mailbox at the start", fmt.Sprintf("%.2f", p.filled.mean())},
+		{"mean messages per mailbox at the start", fmt.Sprintf("%.2f", p.steadyCounts.mean())},
 		{"users on a 6 kB/s modem", fmt.Sprintf("%g %%", p.modemShare*100)},
 	}
 	if p.idleShare > 0 {

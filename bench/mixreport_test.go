@@ -91,11 +91,11 @@ func TestMoments(t *testing.T) {
 	r.session(true, 0, errMalformed)
 	r.session(true, 0, errInterrupted)
 	r.observe(smtpConnect, time.Minute, 0, nil)
-	if last := r.moments[len(r.moments)-1]; len(r.moments) != mixMoments || last != (MixMoment{Seconds: 5, Done: 1, Failed: 1, Late: 1}) {
-		t.Errorf("%d parts, the last %+v", len(r.moments), last)
+	if last := r.intervals[len(r.intervals)-1]; len(r.intervals) != maxIntervals || last != (MixMoment{Seconds: 5, Done: 1, Failed: 1, Late: 1}) {
+		t.Errorf("%d parts, the last %+v", len(r.intervals), last)
 	}
-	if r := newMixRecorder(time.Now(), time.Millisecond); len(r.moments) != 0 {
-		t.Errorf("%d parts of a millisecond", len(r.moments))
+	if r := newMixRecorder(time.Now(), time.Millisecond); len(r.intervals) != 0 {
+		t.Errorf("%d parts of a millisecond", len(r.intervals))
 	} else {
 		r.session(true, 0, nil)
 	}

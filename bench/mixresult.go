@@ -134,11 +134,11 @@ func (r *MixResult) resume(c *MixConfig) error {
 
 // Quality-of-service thresholds, in percent.
 const (
-	neededWithin = 95
-	errorsBelow  = 1
+	requiredPercent = 95
+	maxErrorPercent = 1
 )
 
-// Names of the rows that are not listed in functionRows.
+// Names of the rows that are not listed in requestRows.
 const (
 	errorsRow = "errors"
 	remoteRow = "remote delivery"
@@ -157,35 +157,35 @@ func (p *period) result(lost int64) *MixLoad {
 	factor := p.load * p.cfg.Compression
 	l := &MixLoad{
 		Load: p.load, Faster: factor, Messages: float64(p.cfg.Users) * factor / usersPerMessage, PerSecond: p.profile.rate(p.cfg.Users, factor),
-		Sessions: r.done + r.failed, Failed: r.failed, Unsure: p.mail.unconfirmed.Load(), Cut: r.interrupted, Failures: r.classes.list(), LostOf: p.lostFrom, FailedAt: r.failedAt, Missed: r.missed, Timeline: r.moments,
+		Sessions: r.done + r.failed, Failed: r.failed, Unsure: p.mail.unconfirmed.Load(), Cut: r.interrupted, Failures: r.classes.list(), LostOf: p.lostFrom, FailedAt: r.failedAt, Missed: r.connectFailures, Timeline: r.intervals,
 	}
-	for f := range functions {
-		o, got := &r.seen[f], functionRows[f]
+	for f := range numRequestKinds {
+		o, got := &r.seen[f], requestRows[f]
 		if got.reads != "" && got.reads != p.profile.protocol {
 			continue
 		}
 		row := MixRow{Name: got.name, Limit: got.limit, Needed: got.needed, Count: o.n, Latency: o.took.latency()}
-		row.judge(o.within)
+		row.evaluate(o.within)
 		l.Rows = append(l.Rows, row)
 	}
 	accepted, arrived := p.remote.counts()
-	remote := MixRow{Name: remoteRow, Limit: "before the end", Needed: neededWithin, Count: accepted}
-	remote.judge(arrived)
+	remote := MixRow{Name: remoteRow, Limit: "before the end", Needed: requiredPercent, Count: accepted}
+	remote.evaluate(arrived)
 	local := MixRow{Name: localRow, Limit: "60 s after the last delivery", Needed: 100}
 	if lost != uncounted {
 		local.Count = p.mail.recipients.Load()
 	}
-	local.judge(local.Count - lost)
-	bad := MixRow{Name: errorsRow, Needed: errorsBelow, Count: l.Sessions}
-	bad.judge(l.Failed)
-	bad.Pass = bad.Count > 0 && bad.Percent < errorsBelow
+	local.evaluate(local.Count - lost)
+	bad := MixRow{Name: errorsRow, Needed: maxErrorPercent, Count: l.Sessions}
+	bad.evaluate(l.Failed)
+	bad.Pass = bad.Count > 0 && bad.Percent < maxErrorPercent
 	withinLimits := remote.Pass && local.Pass
 	for _, row := range l.Rows {
 		withinLimits = withinLimits && row.Pass
 	}
 	l.Rows = append(l.Rows, remote, local, bad)
 	l.Pass = withinLimits && bad.Pass
-	l.Own = withinLimits && !bad.Pass && 100*float64(r.failed-r.notStarted) < errorsBelow*float64(l.Sessions-r.notStarted)
+	l.Own = withinLimits && !bad.Pass && 100*float64(r.failed-r.notStarted) < maxErrorPercent*float64(l.Sessions-r.notStarted)
 	return l
 }
 
@@ -198,16 +198,16 @@ func (l *MixLoad) setGeneratorCPU(share float64) {
 	l.Own = l.Own || !l.Pass && share > saturatedCPU
 }
 
-func (r *MixRow) judge(within int64) {
+func (r *MixRow) evaluate(within int64) {
 	if r.Count > 0 {
 		r.Percent = 100 * float64(within) / float64(r.Count)
 	}
-	r.Pass = r.Count == 0 || r.Percent > r.Needed || r.Percent == r.Needed && r.atLeast()
+	r.Pass = r.Count == 0 || r.Percent > r.Needed || r.Percent == r.Needed && r.passesAtThreshold()
 }
 
-// atLeast reports whether a result exactly at the threshold passes. For response times and delivery
+// passesAtThreshold reports whether a result exactly at the threshold passes. For response times and delivery
 // time, SPECmail2001 requires a result above the threshold.
-func (r *MixRow) atLeast() bool {
+func (r *MixRow) passesAtThreshold() bool {
 	return r.Needed == 0 || r.Name == remoteRow || r.Name == localRow
 }
 
@@ -272,24 +272,24 @@ func (p *period) countLost(ctx context.Context) (lost int64, err error) {
 	for user := range want {
 		want[user] = p.mailboxCounts[user] + int(p.mail.growth[user].Load())
 	}
-	held, err := p.waitQuiet(ctx, want)
+	counts, err := p.waitQuiet(ctx, want)
 	if err != nil {
 		return uncounted, fmt.Errorf("after a load: %w", err)
 	}
-	p.mailboxCounts = held
+	p.mailboxCounts = counts
 	for user := range want {
-		if held[user] < want[user] && len(p.lostFrom) < 10 {
+		if counts[user] < want[user] && len(p.lostFrom) < 10 {
 			p.lostFrom = append(p.lostFrom, p.names.address(user))
 		}
 	}
-	return missing(want, held), nil
+	return missing(want, counts), nil
 }
 
 // missing returns the total number of messages by which the mailboxes fall short of their expected
 // counts. Extra messages in one mailbox cannot hide missing ones in another.
-func missing(want, held []int) (n int64) {
+func missing(want, counts []int) (n int64) {
 	for user := range want {
-		n += int64(max(want[user]-held[user], 0))
+		n += int64(max(want[user]-counts[user], 0))
 	}
 	return n
 }

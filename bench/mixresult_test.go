@@ -29,16 +29,16 @@ func TestCutOffSessions(t *testing.T) {
 		t.Errorf("the quickest reply took %v: that was none", q)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	if err := attribute(ctx, errMalformed); isInterrupt(err) {
+	if err := replaceIfCanceled(ctx, errMalformed); isInterrupt(err) {
 		t.Error("cut off before the end")
 	}
 	cancel()
-	if err := attribute(ctx, errMalformed); !isInterrupt(err) || attribute(ctx, nil) != nil {
+	if err := replaceIfCanceled(ctx, errMalformed); !isInterrupt(err) || replaceIfCanceled(ctx, nil) != nil {
 		t.Errorf("after the end: %v", err)
 	}
 	late, give := context.WithCancelCause(t.Context())
 	give(errNotDone)
-	if err := attribute(late, errMalformed); isInterrupt(err) || !errors.Is(err, errNotDone) {
+	if err := replaceIfCanceled(late, errMalformed); isInterrupt(err) || !errors.Is(err, errNotDone) {
 		t.Errorf("long after the load: %v", err)
 	}
 }
@@ -205,11 +205,11 @@ func TestJudgement(t *testing.T) {
 		count, within int64
 		pass          bool
 	}{
-		{"SMTP data", neededWithin, 0, 0, true}, {"SMTP data", neededWithin, 1000, 951, true}, {"SMTP data", neededWithin, 20, 19, false},
-		{remoteRow, neededWithin, 20, 19, true}, {remoteRow, neededWithin, 100, 94, false}, {"log-in to read", 0, 10, 0, true},
+		{"SMTP data", requiredPercent, 0, 0, true}, {"SMTP data", requiredPercent, 1000, 951, true}, {"SMTP data", requiredPercent, 20, 19, false},
+		{remoteRow, requiredPercent, 20, 19, true}, {remoteRow, requiredPercent, 100, 94, false}, {"log-in to read", 0, 10, 0, true},
 	} {
 		row := MixRow{Name: tt.name, Needed: tt.needed, Count: tt.count}
-		if row.judge(tt.within); row.Pass != tt.pass {
+		if row.evaluate(tt.within); row.Pass != tt.pass {
 			t.Errorf("%s, %d of %d: pass %v", tt.name, tt.within, tt.count, row.Pass)
 		}
 	}

@@ -109,7 +109,7 @@ func (m *mailServer) put(address, text string) {
 
 func (m *mailServer) pop3(d *sinkConn) {
 	var user string
-	var held []string
+	var counts []string
 	gone := make(map[int]bool)
 	d.reply("+OK here\r\n")
 	for {
@@ -131,13 +131,13 @@ func (m *mailServer) pop3(d *sinkConn) {
 				m.queue--
 				m.boxes["user00000@example.org"] = append(m.boxes["user00000@example.org"], "late\r\n")
 			}
-			held = m.boxes[user]
+			counts = m.boxes[user]
 			m.mu.Unlock()
 		case "STAT":
-			d.reply("+OK " + strconv.Itoa(len(held)) + " 0\r\n")
+			d.reply("+OK " + strconv.Itoa(len(counts)) + " 0\r\n")
 			continue
 		case "RETR", "TOP":
-			d.reply("+OK\r\n" + held[n-1] + ".\r\n")
+			d.reply("+OK\r\n" + counts[n-1] + ".\r\n")
 			continue
 		case "DELE":
 			gone[n] = true
@@ -166,8 +166,8 @@ func (m *mailServer) expunge(user string, gone map[int]bool) {
 func (m *mailServer) count() (n int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, held := range m.boxes {
-		n += int64(len(held))
+	for _, counts := range m.boxes {
+		n += int64(len(counts))
 	}
 	return n
 }

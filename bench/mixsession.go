@@ -27,11 +27,11 @@ func (v *mixSession) run(ctx context.Context) {
 	case v.stream == fromUsers || v.stream == fromRemote:
 		err = v.send(ctx)
 	case v.profile.protocol == IMAP:
-		err = v.browse(ctx)
+		err = v.runIMAP(ctx)
 	default:
-		err = v.check(ctx)
+		err = v.runPOP3(ctx)
 	}
-	v.end(v.inWindow, attribute(ctx, err))
+	v.end(v.inWindow, replaceIfCanceled(ctx, err))
 }
 
 func (v *mixSession) end(measured bool, err error) {
@@ -42,9 +42,9 @@ func (v *mixSession) end(measured bool, err error) {
 }
 
 // observe records one request that started at began.
-func (v *mixSession) observe(ctx context.Context, f function, began time.Time, size int64, err error) {
+func (v *mixSession) observe(ctx context.Context, f requestKind, began time.Time, size int64, err error) {
 	if v.inWindow {
-		v.rec.observe(f, time.Since(began), size, attribute(ctx, err))
+		v.rec.observe(f, time.Since(began), size, replaceIfCanceled(ctx, err))
 	}
 }
 
@@ -143,7 +143,7 @@ func (v *mixSession) open(ctx context.Context, s *smtpSession, user int) error {
 	if err != nil {
 		return err
 	}
-	return s.introduce(user)
+	return s.handshake(user)
 }
 
 // message runs one SMTP transaction.
@@ -202,8 +202,8 @@ func (v *mixSession) probe(user int, number int64, began time.Time) {
 	}
 }
 
-// check downloads and deletes all messages in a mailbox via POP3.
-func (v *mixSession) check(ctx context.Context) error {
+// runPOP3 downloads and deletes all messages in a mailbox via POP3.
+func (v *mixSession) runPOP3(ctx context.Context) error {
 	user, release, ok := v.mailboxes.acquire(v.stream, v.rng)
 	if !ok {
 		return errAllOpen

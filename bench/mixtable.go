@@ -121,7 +121,7 @@ func (r *MixRow) needed() string {
 		return ""
 	case r.Name == errorsRow:
 		return fmt.Sprintf("< %g %%", r.Needed)
-	case r.atLeast():
+	case r.passesAtThreshold():
 		return fmt.Sprintf("≥ %g %%", r.Needed)
 	}
 	return fmt.Sprintf("> %g %%", r.Needed)

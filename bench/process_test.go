@@ -68,7 +68,7 @@ func TestLimitedByTheGenerator(t *testing.T) {
 		{Result{Rate: 1000}, false},
 		{Result{Rate: 10, Ceiling: 100, Generator: 0.95}, true},
 	} {
-		if got := limited(&tt.r); (got != "") != tt.want {
+		if got := bottleneck(&tt.r); (got != "") != tt.want {
 			t.Errorf("%+v: limited %q, want %v", tt.r, got, tt.want)
 		}
 	}

@@ -137,7 +137,7 @@ func (t *trial) measure(ctx context.Context, res *Result) error {
 		}
 		res.Server = serverUse(server, after, res.Done, elapsed)
 	}
-	res.Limited = limited(res)
+	res.Limited = bottleneck(res)
 	return nil
 }
 
@@ -193,8 +193,8 @@ const (
 	cpuShare     = 0.9
 )
 
-// limited explains why the generator was the bottleneck, or returns "" if it was not.
-func limited(r *Result) string {
+// bottleneck explains why the generator was the bottleneck, or returns "" if it was not.
+func bottleneck(r *Result) string {
 	switch {
 	case r.Ceiling > 0 && r.Rate > ceilingShare*r.Ceiling:
 		return fmt.Sprintf("the rate is over %.0f %% of the generator's maximum against a sink", ceilingShare*100)

@@ -66,11 +66,11 @@ func (s *smtpSession) greet(user int) error {
 	if _, err := s.expect("greeting", 2); err != nil {
 		return err
 	}
-	return s.introduce(user)
+	return s.handshake(user)
 }
 
-// introduce sends EHLO or LHLO after the greeting, then STARTTLS and AUTH if configured.
-func (s *smtpSession) introduce(user int) error {
+// handshake sends EHLO or LHLO after the greeting, then STARTTLS and AUTH if configured.
+func (s *smtpSession) handshake(user int) error {
 	s.from = s.cfg.From
 	hello, err := s.hello()
 	if err != nil {

@@ -81,7 +81,7 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	if summary.Received > MaxReceived {
 		return Receipt{}, covey.Errorf(covey.Loop, "mail loop: message has %d Received fields", summary.Received)
 	}
-	p.cutLoops(summary, e.Recipients)
+	p.removeLoopedAccounts(summary, e.Recipients)
 	if p.hasOutgoing() && len(p.looped) > 0 {
 		return Receipt{}, covey.Errorf(covey.Loop, "mail loop: message was repeatedly delivered to a local recipient")
 	}

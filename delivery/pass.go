@@ -134,19 +134,19 @@ func (p *pass) deliverAndDequeue(entry *storage.Queued, to covey.ShardID, rest [
 }
 
 // recipients splits the remaining recipients into existing and removed accounts.
-func (p *pass) recipients(entry *storage.Queued, rest []storage.Rest) (rcpts []storage.Recipient, gone []storage.Rest, err error) {
+func (p *pass) recipients(entry *storage.Queued, rest []storage.Rest) (rcpts []storage.Recipient, removedAccounts []storage.Rest, err error) {
 	for _, r := range rest {
 		removed, err := p.q.cfg.Removed(r.Account)
 		if err != nil {
 			return nil, nil, err
 		}
 		if removed {
-			gone = append(gone, r)
+			removedAccounts = append(removedAccounts, r)
 			continue
 		}
 		rcpts = append(rcpts, storage.Recipient{Account: r.Account, Mailbox: r.Mailbox, Prefix: prefix(entry.Sender, r.Address)})
 	}
-	return rcpts, gone, nil
+	return rcpts, removedAccounts, nil
 }
 
 // deliverTo delivers the message to recipients in one shard. It uses the original delivery ID, so
@@ -191,7 +191,7 @@ func (p *pass) mayResend(entry *storage.Queued, to covey.ShardID) (hasMessageID,
 		return hasMessageID, false, nil
 	}
 	d := ResendQuestion{Hash: entry.Hash, Shard: to, IDs: []covey.DeliveryID{entry.ID}, HasMessageID: hasMessageID}
-	return hasMessageID, len(p.q.cfg.Delivery.askNode(p.lead.ctx, entry.ID.Node, d)) > 0, nil
+	return hasMessageID, len(p.q.cfg.Delivery.queryNode(p.lead.ctx, entry.ID.Node, d)) > 0, nil
 }
 
 // confirmed rereads a queue entry and reports whether its sender has received the success reply.

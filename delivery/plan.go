@@ -167,13 +167,13 @@ func (p *plan) shards() []covey.ShardID {
 	return ids
 }
 
-// maxReturns is how many times a message may come back to the same account. Mail that is re-fetched
+// maxRedeliveries is how many times a message may come back to the same account. Mail that is re-fetched
 // or forwarded by an external filter comes back once or twice, whereas a loop adds a Delivered-To
 // on every round.
-const maxReturns = 5
+const maxRedeliveries = 5
 
-// cutLoops removes each account that appears in more than maxReturns Delivered-To fields.
-func (p *plan) cutLoops(summary *message.Summary, rcpts []Recipient) {
+// removeLoopedAccounts removes each account that appears in more than maxRedeliveries Delivered-To fields.
+func (p *plan) removeLoopedAccounts(summary *message.Summary, rcpts []Recipient) {
 	if len(summary.DeliveredTo) == 0 {
 		return
 	}
@@ -187,7 +187,7 @@ func (p *plan) cutLoops(summary *message.Summary, rcpts []Recipient) {
 					times++
 				}
 			}
-			if times > maxReturns {
+			if times > maxRedeliveries {
 				p.looped[t.ID] = true
 			}
 		}

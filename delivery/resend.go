@@ -82,14 +82,14 @@ func (s *openDeliveries) confirm(id covey.DeliveryID, shards []covey.ShardID) {
 }
 
 // expectRetry records that the sender may resend. The predicate selects the affected shards.
-func (s *openDeliveries) expectRetry(id covey.DeliveryID, state replyState, to func(covey.ShardID) bool) {
+func (s *openDeliveries) expectRetry(id covey.DeliveryID, state replyState, affected func(covey.ShardID) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	entry := s.byID[id]
 	if entry == nil {
 		return
 	}
-	shards := slices.DeleteFunc(slices.Clone(entry.shards), func(id covey.ShardID) bool { return !to(id) })
+	shards := slices.DeleteFunc(slices.Clone(entry.shards), func(id covey.ShardID) bool { return !affected(id) })
 	s.keepLocked(entry, func(covey.ShardID) bool { return false })
 	if len(shards) == 0 {
 		return
@@ -240,8 +240,8 @@ func (s *Service) ReplyLost(r Receipt) {
 	s.open.expectRetry(r.ID, replyLost, func(covey.ShardID) bool { return true })
 }
 
-// askTimeout limits the wait for another node's response to a ResendQuestion.
-const askTimeout = time.Second
+// queryTimeout limits the wait for another node's response to a ResendQuestion.
+const queryTimeout = time.Second
 
 // proposeDeliver proposes a Deliver command. If the shard cannot tell a resend from a deliberate
 // second message, proposeDeliver queries the nodes that accepted the earlier copies and proposes
@@ -276,7 +276,7 @@ func (s *Service) decideResends(ctx context.Context, q ResendQuestion, cmd *stor
 	}
 	for node, ids := range byNode {
 		q.IDs = ids
-		resent := s.askNode(ctx, node, q)
+		resent := s.queryNode(ctx, node, q)
 		for _, id := range ids {
 			if slices.Contains(resent, id) {
 				cmd.ResendOf = merge(cmd.ResendOf, []covey.DeliveryID{id})
@@ -287,16 +287,16 @@ func (s *Service) decideResends(ctx context.Context, q ResendQuestion, cmd *stor
 	}
 }
 
-// askNode sends q to a node, which may be this one. If the node does not respond, the senders
+// queryNode sends q to a node, which may be this one. If the node does not respond, the senders
 // connected to it may have missed their replies, so a message with a Message-ID is assumed to be a
 // resend of all the deliveries.
-func (s *Service) askNode(ctx context.Context, node covey.NodeID, q ResendQuestion) (resent []covey.DeliveryID) {
+func (s *Service) queryNode(ctx context.Context, node covey.NodeID, q ResendQuestion) (resent []covey.DeliveryID) {
 	if node == s.cfg.Node {
 		return s.MayBeResendOf(q)
 	}
 	err := error(covey.Unavailable)
 	if s.cfg.AskNode != nil {
-		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
 		resent, err = s.cfg.AskNode(ctx, node, q)
 	}

@@ -13,7 +13,7 @@ import (
 func (s *State) execute(c Command) (any, error) {
 	switch c := c.(type) {
 	case Found:
-		return s.found(c)
+		return s.createCluster(c)
 	case AddDomain:
 		return s.addDomain(c)
 	case RemoveDomain:
@@ -201,7 +201,7 @@ func (s *State) insertAccount(a NewAccount, d domain, created int64) (AddResult,
 	s.updateMeta(func(m *meta) {
 		m.nextAccount++
 		m.accounts++
-		m.unverified += unverified(a.Hash, a.Verifier)
+		m.unverified += lacksVerifier(a.Hash, a.Verifier)
 	})
 	s.publishEntry(a.Address, entry{kindAccount, Account{ID: id, Shard: covey.ShardID(shard), Quota: quota, Created: unixTime(created)}})
 	if err := s.count(a.Address.Domain, 1, 0); err != nil {
@@ -212,9 +212,9 @@ func (s *State) insertAccount(a NewAccount, d domain, created int64) (AddResult,
 	return AddResult{Account: id, Outcome: Added}, err
 }
 
-// unverified returns 1 if an account has a password but no SCRAM verifier, and 0 otherwise. SCRAM
+// lacksVerifier returns 1 if an account has a password but no SCRAM verifier, and 0 otherwise. SCRAM
 // is not offered while any such account exists.
-func unverified(hash, verifier string) int64 {
+func lacksVerifier(hash, verifier string) int64 {
 	if hash != "" && verifier == "" {
 		return 1
 	}
@@ -234,7 +234,7 @@ func (s *State) removeAccount(c RemoveAccount) (any, error) {
 	s.publishEntry(c.Address, entry{})
 	s.updateMeta(func(m *meta) {
 		m.accounts--
-		m.unverified -= unverified(a.Hash, a.Verifier)
+		m.unverified -= lacksVerifier(a.Hash, a.Verifier)
 	})
 	if err := s.count(c.Address.Domain, -1, 0); err != nil {
 		return nil, err
@@ -306,7 +306,7 @@ func (s *State) replacePassword(a Credentials, hash, verifier string) error {
 	if hash != a.Hash {
 		s.endSessions(a.ID)
 	}
-	s.updateMeta(func(m *meta) { m.unverified += unverified(hash, verifier) - unverified(a.Hash, a.Verifier) })
+	s.updateMeta(func(m *meta) { m.unverified += lacksVerifier(hash, verifier) - lacksVerifier(a.Hash, a.Verifier) })
 	return s.db.exec("UPDATE account SET hash = ?, verifier = ? WHERE id = ?+0", hash, verifier, int64(a.ID))
 }
 

@@ -41,7 +41,7 @@ func (s *State) checkTables(report func(format string, args ...any)) error {
 	if err != nil {
 		return err
 	}
-	for _, orphans := range []string{
+	for _, query := range []string{
 		"SELECT 'account', id FROM account WHERE domain NOT IN (SELECT id FROM domain)",
 		"SELECT 'alias', local FROM alias WHERE domain NOT IN (SELECT id FROM domain)",
 		"SELECT 'alias and account', alias.local FROM alias JOIN account USING (domain, local)",
@@ -50,7 +50,7 @@ func (s *State) checkTables(report func(format string, args ...any)) error {
 		"SELECT 'authenticator', account FROM authenticator WHERE account NOT IN (SELECT id FROM account)",
 		"SELECT 'removed account', account FROM removed WHERE account IN (SELECT id FROM account)",
 	} {
-		err := s.db.query(orphans, nil, func(q *sqlite.Stmt) error {
+		err := s.db.query(query, nil, func(q *sqlite.Stmt) error {
 			report("orphaned or conflicting row: %s %s", q.ColumnText(0), q.ColumnText(1))
 			return nil
 		})
@@ -79,11 +79,11 @@ func (s *State) checkTables(report func(format string, args ...any)) error {
 // checkAddresses compares the address cache with the database.
 func (s *State) checkAddresses(report func(format string, args ...any)) error {
 	s.viewMu.Lock()
-	complete, young := s.addresses.complete, s.addresses.young.n
+	complete, inMemory := s.addresses.complete, s.addresses.young.n
 	s.viewMu.Unlock()
-	n := 0
+	onDisk := 0
 	err := s.db.eachAddress(func(domain int64, local string, e entry) {
-		n++
+		onDisk++
 		s.viewMu.Lock()
 		cached, known := s.addresses.get(domain, local)
 		s.viewMu.Unlock()
@@ -91,18 +91,18 @@ func (s *State) checkAddresses(report func(format string, args ...any)) error {
 			report("address %.64q of domain %d differs between memory and disk", local, domain)
 		}
 	})
-	if complete && n != young {
-		report("%d addresses on disk, but %d in memory", n, young)
+	if complete && onDisk != inMemory {
+		report("%d addresses on disk, but %d in memory", onDisk, inMemory)
 	}
 	return err
 }
 
 func (s *State) checkAccounts(report func(format string, args ...any)) error {
-	var accounts, missing int64
+	var accounts, withoutVerifier int64
 	err := s.db.query("SELECT "+accountColumns+" FROM account", nil, func(q *sqlite.Stmt) error {
 		a := scanAccount(q, "")
 		accounts++
-		missing += unverified(a.Hash, a.Verifier)
+		withoutVerifier += lacksVerifier(a.Hash, a.Verifier)
 		if a.ID >= s.meta.nextAccount {
 			report("account %d: ID is not below the next ID, %d", a.ID, s.meta.nextAccount)
 		}
@@ -120,9 +120,9 @@ func (s *State) checkAccounts(report func(format string, args ...any)) error {
 		}
 		return nil
 	})
-	if accounts != s.meta.accounts || missing != s.meta.unverified {
+	if accounts != s.meta.accounts || withoutVerifier != s.meta.unverified {
 		report("found %d accounts, %d without a SCRAM verifier, but the counters are %d and %d",
-			accounts, missing, s.meta.accounts, s.meta.unverified)
+			accounts, withoutVerifier, s.meta.accounts, s.meta.unverified)
 	}
 	return err
 }

@@ -243,7 +243,7 @@ func (s *State) setLevel(c SetLevel) any {
 	return nil
 }
 
-func (s *State) found(c Found) (any, error) {
+func (s *State) createCluster(c Found) (any, error) {
 	switch {
 	case s.meta.shards != 0:
 		return covey.Errorf(covey.Exists, "the directory already belongs to cluster %s", s.meta.cluster), nil

@@ -212,15 +212,15 @@ func (db *database) prepare() (changed bool, err error) {
 			return false, fmt.Errorf("%s: %w", pragma, err)
 		}
 	}
-	var found int64
+	var version int64
 	err = db.query("PRAGMA user_version", nil, func(s *sqlite.Stmt) error {
-		found = s.ColumnInt64(0)
+		version = s.ColumnInt64(0)
 		return nil
 	})
-	if err != nil || found == int64(format) {
+	if err != nil || version == int64(format) {
 		return false, err
 	}
-	if err := db.upgrade(found, migrations[:]); err != nil {
+	if err := db.upgrade(version, migrations[:]); err != nil {
 		return false, err
 	}
 	return true, db.checkpoint()
@@ -228,22 +228,22 @@ func (db *database) prepare() (changed bool, err error) {
 
 // upgrade migrates an older or empty database to the newest format. It uses one transaction, so a
 // crash leaves either the old or the new format.
-func (db *database) upgrade(found int64, scripts []string) error {
+func (db *database) upgrade(version int64, scripts []string) error {
 	newest := int64(firstFormat + len(scripts))
 	var script string
 	switch {
-	case found == 0:
+	case version == 0:
 		script = schema + strings.Join(scripts, "")
-	case found < 0 || found > newest:
-		return fmt.Errorf("format %d is too new: this version of Covey supports up to %d", found, newest)
-	case found < firstFormat:
-		return fmt.Errorf("format %d is not supported: it predates the first release of Covey, which used format %d", found, firstFormat)
+	case version < 0 || version > newest:
+		return fmt.Errorf("format %d is too new: this version of Covey supports up to %d", version, newest)
+	case version < firstFormat:
+		return fmt.Errorf("format %d is not supported: it predates the first release of Covey, which used format %d", version, firstFormat)
 	default:
-		script = strings.Join(scripts[found-firstFormat:], "")
+		script = strings.Join(scripts[version-firstFormat:], "")
 	}
 	script = fmt.Sprintf("%s PRAGMA user_version = %d;", script, newest)
 	if err := sqlitex.ExecuteScript(db.conn, script, nil); err != nil {
-		return fmt.Errorf("upgrade to format %d from format %d: %w", newest, found, err)
+		return fmt.Errorf("upgrade to format %d from format %d: %w", newest, version, err)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ const (
 
 // Command types. The values are stored in the log and must not be renumbered.
 const (
-	typeFound byte = iota + 1
+	typeCreateCluster byte = iota + 1
 	typeAddDomain
 	typeRemoveDomain
 	typeAddAccounts
@@ -117,7 +117,7 @@ func versionOf(c Command) byte {
 func encodeBasicCommand(c Command, b []byte) (byte, []byte) {
 	switch c := c.(type) {
 	case Found:
-		return typeFound, wire.AppendUint(append(b, c.Cluster[:]...), uint64(c.Shards))
+		return typeCreateCluster, wire.AppendUint(append(b, c.Cluster[:]...), uint64(c.Shards))
 	case AddDomain:
 		return typeAddDomain, appendTime(wire.AppendBytes(b, c.Name), c.Time)
 	case RemoveDomain:
@@ -217,8 +217,8 @@ func Decode(b []byte) (Command, error) {
 
 func decodeBasicCommand(kind byte, r *wire.Reader) Command {
 	switch kind {
-	case typeFound:
-		return readFound(r)
+	case typeCreateCluster:
+		return readCreateCluster(r)
 	case typeAddDomain:
 		return AddDomain{Name: readText(r, covey.MaxDomain), Time: readTime(r)}
 	case typeRemoveDomain:
@@ -244,7 +244,7 @@ func decodeBasicCommand(kind byte, r *wire.Reader) Command {
 	return nil
 }
 
-func readFound(r *wire.Reader) (c Found) {
+func readCreateCluster(r *wire.Reader) (c Found) {
 	copy(c.Cluster[:], r.Raw(len(c.Cluster)))
 	n := r.Uint()
 	if n == 0 || n > MaxShards {

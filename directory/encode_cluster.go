@@ -70,8 +70,8 @@ func appendSeconds(b []byte, d time.Duration) []byte { return wire.AppendInt(b, 
 
 func decodeClusterCommand(kind byte, r *wire.Reader) Command {
 	switch kind {
-	case typeFound:
-		c := readFound(r)
+	case typeCreateCluster:
+		c := readCreateCluster(r)
 		first := readAddNode(r)
 		c.First = &first
 		return c

@@ -15,10 +15,10 @@ const slotTimeout = 2 * time.Second
 
 // A proxiedLimit applies the listener's per-IP-address limit to clients behind trusted proxies.
 type proxiedLimit struct {
-	s       *Server
-	next    http.Handler
-	clients serve.ClientLimiter
-	notices serve.LimitLog
+	s        *Server
+	next     http.Handler
+	clients  serve.ClientLimiter
+	limitLog serve.LimitLog
 }
 
 func (s *Server) limitProxied(next http.Handler) http.Handler { return &proxiedLimit{s: s, next: next} }
@@ -42,7 +42,7 @@ func (p *proxiedLimit) admit(w http.ResponseWriter, r *http.Request) (release fu
 	ctx, cancel := context.WithTimeout(r.Context(), slotTimeout)
 	defer cancel()
 	if release = p.clients.Enter(ctx, remote, conn.PerAddr()); release == nil && r.Context().Err() == nil {
-		p.notices.Exceeded(p.s.log, "[limits] per_address", int64(conn.PerAddr()), "listener", Service, "remote", remote)
+		p.limitLog.Exceeded(p.s.log, "[limits] per_address", int64(conn.PerAddr()), "listener", Service, "remote", remote)
 		http.Error(w, fmt.Sprintf("Too many requests from your address (limit: %d at a time)", conn.PerAddr()), http.StatusServiceUnavailable)
 	}
 	return release

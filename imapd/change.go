@@ -233,7 +233,7 @@ func (s *session) copySource(set numSet, uid bool, to string) ([]storage.UIDRang
 
 // checkDestination returns an error if messages cannot be stored in the named mailbox.
 func (s *session) checkDestination(name string) error {
-	ctx, cancel := s.op()
+	ctx, cancel := s.opContext()
 	defer cancel()
 	_, err := s.account.Status(ctx, name)
 	return tryCreate(err)

@@ -26,8 +26,8 @@ const (
 	batchLarge = 32
 )
 
-// pieceSize is the number of message bytes read at a time.
-const pieceSize = 16 << 10
+// chunkSize is the number of message bytes read at a time.
+const chunkSize = 16 << 10
 
 // A fetcher generates the responses to one FETCH.
 type fetcher struct {
@@ -62,7 +62,7 @@ func (s *session) fetch(c *command) error {
 		return err
 	}
 	if q.partial.first != 0 {
-		uids = q.partial.of(uids)
+		uids = q.partial.apply(uids)
 	}
 	if q.modseq {
 		s.enableCondstore()
@@ -79,7 +79,7 @@ func (s *session) fetch(c *command) error {
 			return err
 		}
 	}
-	if err := s.writeFetch(uids, q); err != nil || !q.missed {
+	if err := s.writeFetch(uids, q); err != nil || !q.sawExpunged {
 		return err
 	}
 	done := okay("Some messages were expunged")
@@ -108,7 +108,7 @@ func (s *session) writeFetch(uids []storage.UIDRange, q *fetchQuery) error {
 			return err
 		}
 		if f.need.Since == 0 && len(b.messages) < int(uidset.Count(f.need.UIDs)-uidset.Count(b.rest)) {
-			q.missed = true
+			q.sawExpunged = true
 		}
 		if err := f.batch(b.messages); err != nil {
 			return err
@@ -162,16 +162,16 @@ func (f *fetcher) batch(msgs []*storage.Message) error {
 		marked = f.markSeen(msgs)
 	}
 	for i, m := range msgs {
-		now, ok := marked[m.UID]
+		current, ok := marked[m.UID]
 		if ok {
-			m.Flags, m.ModSeq = now.Flags, now.ModSeq
+			m.Flags, m.ModSeq = current.Flags, current.ModSeq
 		}
 		if err := f.message(m, ok); err != nil {
 			if f.broken || !f.wasExpunged(m, err) {
 				f.writeSeenFlags(msgs[i:], marked)
 				return err
 			}
-			f.q.missed = true
+			f.q.sawExpunged = true
 		}
 	}
 	return nil
@@ -180,8 +180,8 @@ func (f *fetcher) batch(msgs []*storage.Message) error {
 // writeSeenFlags reports that \Seen was set on messages whose FETCH response will not be sent.
 func (f *fetcher) writeSeenFlags(msgs []*storage.Message, marked map[covey.UID]*storage.Message) {
 	for _, m := range msgs {
-		if now := marked[m.UID]; now != nil {
-			f.writeMessageFlags(f.view.Seq(m.UID), now)
+		if current := marked[m.UID]; current != nil {
+			f.writeMessageFlags(f.view.Seq(m.UID), current)
 		}
 	}
 }
@@ -460,11 +460,11 @@ func (f *fetcher) part(p *fetchPart, opened part) error {
 	}
 	f.buf = append(strconv.AppendInt(append(f.buf, '{'), opened.size, 10), "}\r\n"...)
 	for remaining := opened.size; remaining > 0; {
-		if len(f.buf) > pieceSize {
+		if len(f.buf) > chunkSize {
 			f.write()
 			f.start = -1
 		}
-		n := int(min(remaining, pieceSize))
+		n := int(min(remaining, chunkSize))
 		f.buf = slices.Grow(f.buf, n)
 		piece := f.buf[len(f.buf) : len(f.buf)+n]
 		if _, err := io.ReadFull(opened.r, piece); err != nil {

@@ -49,7 +49,7 @@ func TestFetchItems(t *testing.T) {
 // Messages of any size come whole, whatever is read and written at a time.
 func TestFetchLargeParts(t *testing.T) {
 	r := start(t, nil)
-	sizes := []int{pieceSize - 200, pieceSize, 2*pieceSize + 1, storage.ChunkSize + 3*pieceSize}
+	sizes := []int{chunkSize - 200, chunkSize, 2*chunkSize + 1, storage.ChunkSize + 3*chunkSize}
 	var want []string
 	for i, size := range sizes {
 		m := "Subject: large\r\n\r\n" + repeat(fmt.Sprintf("%09d\r\n", i), size/11)
@@ -101,7 +101,7 @@ func TestFetchDamaged(t *testing.T) {
 	c.ok("FETCH 1:3 (ENVELOPE BODYSTRUCTURE)")
 	c.send("a FETCH 3 BODY.PEEK[]\r\n")
 	rest, err := io.ReadAll(c.br)
-	if len(rest) < pieceSize || len(rest) > storage.ChunkSize+50 || !strings.HasPrefix(string(rest), "* 3 FETCH (BODY[] {") {
+	if len(rest) < chunkSize || len(rest) > storage.ChunkSize+50 || !strings.HasPrefix(string(rest), "* 3 FETCH (BODY[] {") {
 		t.Errorf("%d octets, error %v", len(rest), err)
 	}
 }

@@ -23,7 +23,7 @@ type fetchQuery struct {
 	envelope, structure, body bool         // body is BODY without a section
 	parts                     []fetchPart
 	unsolicited               bool // used for unsolicited responses about new messages
-	missed                    bool // set if a message was expunged before it could be sent
+	sawExpunged               bool // set if a message was expunged before it could be sent
 }
 
 // A fetchPart is a requested message section, or its size for BINARY.SIZE. Exactly one of body and

@@ -144,7 +144,7 @@ func (s *session) countRecent(box *storage.Mailbox) (uint32, error) {
 	if s.view != nil && s.view.Mailbox().ID == box.ID {
 		return uidset.Count(s.view.Within(s.recent)), nil
 	}
-	ctx, cancel := s.op()
+	ctx, cancel := s.opContext()
 	defer cancel()
 	return s.account.CountRecent(ctx, box)
 }

@@ -32,7 +32,7 @@ func (s *session) create(c *command) error {
 	if err := c.end(); err != nil {
 		return err
 	}
-	ctx, cancel := s.op()
+	ctx, cancel := s.opContext()
 	defer cancel()
 	if err := s.account.Create(ctx, name, use); err != nil {
 		return err
@@ -128,7 +128,7 @@ func (s *session) subscription(c *command, change func(ctx context.Context, name
 	if err := c.end(); err != nil {
 		return err
 	}
-	ctx, cancel := s.op()
+	ctx, cancel := s.opContext()
 	defer cancel()
 	if err := change(ctx, name); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (s *session) status(c *command) error {
 	if err := c.end(); err != nil {
 		return err
 	}
-	ctx, cancel := s.op()
+	ctx, cancel := s.opContext()
 	defer cancel()
 	box, err := s.account.Status(ctx, name)
 	if err != nil {

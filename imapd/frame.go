@@ -29,8 +29,8 @@ type scanner struct {
 	br  *bufio.Reader
 	max limits
 
-	// more sends the continuation request for a synchronizing literal.
-	more func() error
+	// sendContinuation sends the continuation request for a synchronizing literal.
+	sendContinuation func() error
 
 	// message reports whether the literal that follows text is message data. Such a literal is left
 	// in the stream for the handler to read. The function may be nil.
@@ -129,7 +129,7 @@ func midCommand(err error, started bool) error {
 // literal reads a literal that is within the limits and appends it to s.buf as a quoted string.
 func (s *scanner) literal(lit *literal, c *frameState) error {
 	if !lit.nonSync {
-		if err := s.more(); err != nil {
+		if err := s.sendContinuation(); err != nil {
 			return err
 		}
 	}

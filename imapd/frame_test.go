@@ -23,7 +23,7 @@ type framed struct {
 func frames(input []byte, max limits) (out []framed, asked int) {
 	s := &scanner{
 		br: bufio.NewReaderSize(bytes.NewReader(input), 16), max: max,
-		more: func() error { asked++; return nil }, message: isMessage,
+		sendContinuation: func() error { asked++; return nil }, message: isMessage,
 	}
 	for {
 		f, err := s.next()

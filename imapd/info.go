@@ -179,7 +179,7 @@ func (s *session) getQuotaRoot(c *command) error {
 
 // writeQuota sends the QUOTA response, in units of 1,024 bytes with usage rounded up.
 func (s *session) writeQuota() error {
-	ctx, cancel := s.op()
+	ctx, cancel := s.opContext()
 	defer cancel()
 	used, err := s.account.Usage(ctx)
 	if err != nil {

@@ -103,7 +103,7 @@ func (c *cursor) patterns() (list []string, several bool) {
 
 // each loads the account's folders and calls the given function with the index of each one.
 func (l *listing) each(patterns []string, show func(i int) error) error {
-	ctx, cancel := l.s.op()
+	ctx, cancel := l.s.opContext()
 	defer cancel()
 	var err error
 	if l.folders, err = l.s.account.List(ctx); err != nil {
@@ -158,7 +158,7 @@ func (l *listing) write(response string, attrs []imap.MailboxAttr, name, more st
 // writeSelectedList sends the LIST response that SELECT requires (RFC 9051 section 6.3.2). The
 // second argument is the name as the client sent it, or "" if that was already canonical.
 func (s *session) writeSelectedList(name, given string) error {
-	ctx, cancel := s.op()
+	ctx, cancel := s.opContext()
 	defer cancel()
 	l := listing{s: s}
 	var err error
@@ -214,7 +214,7 @@ func (l *listing) show(i int) error {
 	}
 	box := f.Mailbox
 	if box.ID == 0 { // an unused default folder must be created to get a UIDVALIDITY
-		ctx, cancel := l.s.op()
+		ctx, cancel := l.s.opContext()
 		defer cancel()
 		var err error
 		if box, err = l.s.account.Status(ctx, f.Name); err != nil {

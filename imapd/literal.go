@@ -30,7 +30,7 @@ func (s *session) newLiteralReader(lit *literal) *literalReader {
 
 func (a *literalReader) request() {
 	if !a.requested && !a.nonSync {
-		_ = a.s.goAhead()
+		_ = a.s.sendContinuation()
 	}
 	a.requested = true
 }

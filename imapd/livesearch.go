@@ -164,12 +164,12 @@ func (s *session) updateLive() {
 	if len(s.live) == 0 {
 		return
 	}
-	now := s.view.Mailbox().HighestModSeq
-	since := now
+	current := s.view.Mailbox().HighestModSeq
+	since := current
 	for _, l := range s.live {
 		since = min(since, l.since)
 	}
-	if since == now {
+	if since == current {
 		return
 	}
 	changed, err := s.changedSince(since)
@@ -182,7 +182,7 @@ func (s *session) updateLive() {
 			s.noUpdate(l.tag, s.errorResponse("update", err).Text)
 			return true
 		}
-		l.since, l.last = now, s.view.LastUID()
+		l.since, l.last = current, s.view.LastUID()
 		return false
 	})
 }

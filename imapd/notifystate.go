@@ -129,7 +129,7 @@ func (s *session) loadMailboxStates(n *notifyState, status bool) error {
 	if len(n.groups) == 0 {
 		return nil
 	}
-	ctx, cancel := s.op()
+	ctx, cancel := s.opContext()
 	defer cancel()
 	folders, err := s.account.List(ctx)
 	if err != nil {
@@ -197,7 +197,7 @@ func (s *session) notifyUnselected() {
 func (s *session) notifyListChanges() error {
 	n := s.notifier
 	l := listing{s: s, showSubscribed: true}
-	ctx, cancel := s.op()
+	ctx, cancel := s.opContext()
 	defer cancel()
 	var err error
 	if l.folders, err = s.account.List(ctx); err != nil {

@@ -124,8 +124,8 @@ func (p partial) String() string {
 	return fmt.Sprintf("%d:%d", p.first, p.last)
 }
 
-// of returns the part of a search result that p selects.
-func (p partial) of(found []storage.UIDRange) []storage.UIDRange {
+// apply returns the part of a search result that p selects.
+func (p partial) apply(found []storage.UIDRange) []storage.UIDRange {
 	from, to, all := p.first, p.last, uidset.Count(found)
 	if p.fromEnd {
 		from, to = all-min(to, all)+1, all-min(from-1, all)

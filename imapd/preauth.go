@@ -74,9 +74,9 @@ func newPreauth(s *Server, conn net.Conn) *preauth {
 // resetScanner starts reading commands from conn and discards any buffered input.
 func (f *preauth) resetScanner() {
 	f.in = scanner{
-		br:   bufio.NewReaderSize(f.conn, preauthBuffer),
-		max:  preauthLimits(),
-		more: func() error { return f.write("+ go ahead\r\n") },
+		br:               bufio.NewReaderSize(f.conn, preauthBuffer),
+		max:              preauthLimits(),
+		sendContinuation: func() error { return f.write("+ go ahead\r\n") },
 	}
 }
 
@@ -279,7 +279,7 @@ func (f *preauth) finish(cmd *command, mech string, acct directory.Account, err 
 		}
 	}
 	if err := f.reply(cmd.tag, e); err != nil {
-		f.s.dismiss(l)
+		f.s.undoAdmit(l)
 		f.login = nil
 		return nil, err
 	}

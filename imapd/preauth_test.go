@@ -365,7 +365,7 @@ func FuzzLoginFront(f *testing.F) {
 			if !bytes.HasSuffix(in, l.Leftover) {
 				t.Errorf("left over %q of %q", l.Leftover, in)
 			}
-			s.leave(l.Account.ID)
+			s.releaseSession(l.Account.ID)
 		}
 		if bytes.Contains(in, []byte("STARTTLS")) {
 			return // what follows is a TLS alert

@@ -30,16 +30,16 @@ func (s *Server) admit(ctx context.Context, l *login) error {
 			return err
 		}
 	}
-	return s.enter(l.Account.ID)
+	return s.acquireSession(l.Account.ID)
 }
 
-// dismiss undoes admit.
-func (s *Server) dismiss(l *login) {
+// undoAdmit undoes admit.
+func (s *Server) undoAdmit(l *login) {
 	if l.upstream != nil {
 		_ = l.upstream.Close() // the other node then ends the session
 		return
 	}
-	s.leave(l.Account.ID)
+	s.releaseSession(l.Account.ID)
 }
 
 // relay copies data between a client and the node that runs its session, until the session ends.
@@ -82,7 +82,7 @@ func (s *Server) Resume(conn net.Conn, from relay.Login) {
 	}
 	defer s.conns.Done()
 	if err := relay.Accept(conn); err != nil {
-		s.leave(l.Account.ID)
+		s.releaseSession(l.Account.ID)
 		_ = conn.Close() // the relaying node has disconnected
 		return
 	}
@@ -91,7 +91,7 @@ func (s *Server) Resume(conn net.Conn, from relay.Login) {
 
 // resume counts a relayed session. On success the caller must call s.conns.Done.
 func (s *Server) resume(id covey.AccountID) error {
-	if err := s.enter(id); err != nil {
+	if err := s.acquireSession(id); err != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -13,7 +13,7 @@ import (
 
 var errCancelled = errors.New("authentication cancelled")
 
-var errNoBase64 = errors.New("not base64")
+var errInvalidBase64 = errors.New("not base64")
 
 // authenticate handles AUTHENTICATE (RFC 3501 section 6.2.2 and RFC 4959).
 func (f *preauth) authenticate(cmd *command) (*imap.Error, error) {
@@ -49,7 +49,7 @@ func (f *preauth) authenticate(cmd *command) (*imap.Error, error) {
 		return nil, err
 	case errors.Is(failure, errCancelled):
 		return bad("Authentication cancelled"), nil
-	case errors.Is(failure, errNoBase64):
+	case errors.Is(failure, errInvalidBase64):
 		return bad("Malformed base64"), nil
 	case failure == nil && acct == nil:
 		failure = covey.Errorf(covey.Internal, "%s ended without an account", mech)
@@ -120,7 +120,7 @@ func decodeSASL(line []byte) ([]byte, error) {
 	}
 	b, err := base64.StdEncoding.DecodeString(string(line))
 	if err != nil {
-		return nil, errNoBase64
+		return nil, errInvalidBase64
 	}
 	return b, nil
 }

@@ -106,7 +106,7 @@ func (s *session) writeESearch(c *command, found []storage.UIDRange, o *searchOp
 	}
 	if o.partial.first != 0 {
 		part := []byte("NIL")
-		if found := o.partial.of(found); len(found) > 0 {
+		if found := o.partial.apply(found); len(found) > 0 {
 			part = appendRanges(nil, found)
 		}
 		s.buf = fmt.Appendf(s.buf, " PARTIAL (%v %s)", o.partial, part)
@@ -136,7 +136,7 @@ func savedPart(found []storage.UIDRange, o *searchOptions) []storage.UIDRange {
 		out = append(out, storage.UIDRange{First: last, Last: last})
 	}
 	if o.partial.first != 0 {
-		out = append(out, o.partial.of(found)...)
+		out = append(out, o.partial.apply(found)...)
 	}
 	return uidset.Union(out)
 }

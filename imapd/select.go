@@ -102,7 +102,7 @@ func (s *session) selectMailbox(c *command) error {
 	if condstore {
 		s.enableCondstore()
 	}
-	ctx, cancel := s.op()
+	ctx, cancel := s.opContext()
 	defer cancel()
 	v, err := s.account.Open(ctx, name)
 	if err != nil {

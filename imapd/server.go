@@ -93,11 +93,11 @@ func (s *Server) accept(conn net.Conn) {
 	}
 	_ = conn.SetReadDeadline(time.Now().Add(s.cfg.LoginTime)) // if the connection is closed, the next read fails
 	s.preauths[f] = struct{}{}
-	s.conns.Go(func() { s.greet(f) })
+	s.conns.Go(func() { s.runPreauth(f) })
 }
 
-// greet runs the pre-authentication stage, and then starts or relays the session.
-func (s *Server) greet(f *preauth) {
+// runPreauth runs the pre-authentication stage, and then starts or relays the session.
+func (s *Server) runPreauth(f *preauth) {
 	defer s.endPreauth(f)
 	var l *login
 	if t, ok := f.conn.(*tls.Conn); !ok || t.HandshakeContext(f.ctx) == nil {
@@ -151,7 +151,7 @@ func (s *Server) ended(c *session) {
 	s.mu.Lock()
 	delete(s.sessions, c)
 	s.mu.Unlock()
-	s.leave(c.login.Account.ID)
+	s.releaseSession(c.login.Account.ID)
 	if c.login.ended != nil {
 		c.login.ended()
 	}
@@ -161,8 +161,8 @@ func (s *Server) ended(c *session) {
 		"commands", c.commands, "written", c.written, "duration", time.Since(c.since).Round(time.Millisecond))
 }
 
-// enter counts a new session for an account. It returns covey.InUse if the account has too many.
-func (s *Server) enter(id covey.AccountID) error {
+// acquireSession counts a new session for an account. It returns covey.InUse if the account has too many.
+func (s *Server) acquireSession(id covey.AccountID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping {
@@ -177,8 +177,8 @@ func (s *Server) enter(id covey.AccountID) error {
 	return nil
 }
 
-// leave decrements an account's session count.
-func (s *Server) leave(id covey.AccountID) {
+// releaseSession decrements an account's session count.
+func (s *Server) releaseSession(id covey.AccountID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.perUser[id]--; s.perUser[id] == 0 {

@@ -84,16 +84,16 @@ func newSession(s *Server, conn net.Conn, l login) *session {
 	c.memory = s.cfg.Memory.Empty()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.in = scanner{
-		br:      bufio.NewReaderSize(io.MultiReader(bytes.NewReader(l.Leftover), conn), readBuffer),
-		max:     sessionLimits(),
-		more:    c.goAhead,
-		message: isMessage,
+		br:               bufio.NewReaderSize(io.MultiReader(bytes.NewReader(l.Leftover), conn), readBuffer),
+		max:              sessionLimits(),
+		sendContinuation: c.sendContinuation,
+		message:          isMessage,
 	}
 	return c
 }
 
-// goAhead sends a continuation request. A failure surfaces on the next read.
-func (s *session) goAhead() error {
+// sendContinuation sends a continuation request. A failure surfaces on the next read.
+func (s *session) sendContinuation() error {
 	s.line("+ go ahead")
 	s.write()
 	return nil
@@ -246,8 +246,8 @@ func (s *session) errorResponse(op string, err error) *imap.Error {
 	return e
 }
 
-// op returns the context for a single mailbox operation.
-func (s *session) op() (context.Context, context.CancelFunc) {
+// opContext returns the context for a single mailbox operation.
+func (s *session) opContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(s.ctx, opTimeout)
 }
 

@@ -99,7 +99,7 @@ func (f sortField) need() need {
 	case byArrival, bySize:
 		return needNothing
 	case byDate:
-		return needHeading
+		return needThreadingData
 	}
 	return needEnvelope
 }
@@ -260,7 +260,7 @@ func (s *session) thread(c *command) error {
 	if len(found) > 0 {
 		err = s.scan(func(sc *scan) error {
 			b := thread.New(algorithm)
-			err := s.readSortInputs(sc, found, needHeading, func(m *sortInput) error {
+			err := s.readSortInputs(sc, found, needThreadingData, func(m *sortInput) error {
 				b.Add(s.messageNumber(m.UID, c.uid), m.Date.Unix(), &m.heading)
 				return nil
 			})

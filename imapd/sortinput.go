@@ -14,9 +14,9 @@ import (
 type need uint8
 
 const (
-	needNothing  need = iota // only size and internal date
-	needHeading              // sent date and threading data (sortInput.heading)
-	needEnvelope             // subject and addresses (sortInput.envelope)
+	needNothing       need = iota // only size and internal date
+	needThreadingData             // sent date and threading data (sortInput.heading)
+	needEnvelope                  // subject and addresses (sortInput.envelope)
 )
 
 // Number of messages read at a time. Other commands wait for the shard during each read.
@@ -40,12 +40,12 @@ func (m *sortInput) sent() int64 {
 	return m.Date.Unix()
 }
 
-// errNoHeading stops a batch at a message whose threading data has not been backfilled yet.
-var errNoHeading = errors.New("message has no heading")
+// errNoThreadingData stops a batch at a message whose threading data has not been backfilled yet.
+var errNoThreadingData = errors.New("message has no heading")
 
 // readSortInputs calls fn for each message in UID order. fn must not retain its argument.
 func (s *session) readSortInputs(c *scan, uids []storage.UIDRange, n need, fn func(*sortInput) error) error {
-	q := storage.Query{Heading: n == needHeading, Summary: n == needEnvelope}
+	q := storage.Query{Heading: n == needThreadingData, Summary: n == needEnvelope}
 	var h sortInput
 	for len(uids) > 0 {
 		if err := c.Yield(); err != nil {
@@ -59,7 +59,7 @@ func (s *session) readSortInputs(c *scan, uids []storage.UIDRange, n need, fn fu
 		last, noHeading := covey.UID(0), false
 		err := s.view.Messages(c.Context(), q, func(m *storage.Message) error {
 			if noHeading = noHeading || q.Heading && m.Heading == nil; noHeading && !q.Summary {
-				return errNoHeading
+				return errNoThreadingData
 			}
 			h.Message, last = m, m.UID
 			if err := h.read(n); err != nil {
@@ -67,7 +67,7 @@ func (s *session) readSortInputs(c *scan, uids []storage.UIDRange, n need, fn fu
 			}
 			return fn(&h)
 		})
-		if errors.Is(err, errNoHeading) { // read the rest again, with summaries
+		if errors.Is(err, errNoThreadingData) { // read the rest again, with summaries
 			done := uidset.Intersect(q.UIDs, []storage.UIDRange{{First: 1, Last: last}})
 			uids = append(storage.Subtract(q.UIDs, done), uids...)
 		} else if err != nil {
@@ -80,13 +80,13 @@ func (s *session) readSortInputs(c *scan, uids []storage.UIDRange, n need, fn fu
 
 // read decodes the data that n requires.
 func (m *sortInput) read(n need) (err error) {
-	if n == needHeading && m.Heading != nil {
+	if n == needThreadingData && m.Heading != nil {
 		return m.heading.Decode(m.Heading)
 	}
 	if n == needNothing {
 		return nil
 	}
-	if m.envelope, err = message.BorrowEnvelope(m.Summary); n == needHeading {
+	if m.envelope, err = message.BorrowEnvelope(m.Summary); n == needThreadingData {
 		m.heading = message.HeadingOf(&message.Summary{Header: m.envelope})
 	} else if t, ok := m.envelope.Sent(); ok {
 		m.heading.Sent = t.Unix()

@@ -164,7 +164,7 @@ func (s *session) refresh(o mailbox.PollOptions) error {
 	ctx := s.ctx
 	if o.Sync {
 		var cancel func()
-		ctx, cancel = s.op()
+		ctx, cancel = s.opContext()
 		defer cancel()
 	}
 	updates, err := s.view.Poll(ctx, o)

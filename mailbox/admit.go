@@ -17,14 +17,14 @@ import (
 const (
 	firstBuffer = 16 << 10
 
-	// shortChunk is the buffer size that every admitted upload is guaranteed.
-	shortChunk = 64 << 10
+	// minChunkSize is the buffer size that every admitted upload is guaranteed.
+	minChunkSize = 64 << 10
 
 	// parserAllowance is the memory needed to parse an ordinary message.
 	parserAllowance = 32 << 10
 
 	// uploadBase is reserved at admission. It includes the header that a front end has read ahead.
-	uploadBase = shortChunk + parserAllowance + 16<<10
+	uploadBase = minChunkSize + parserAllowance + 16<<10
 
 	// proposalCopies is the number of copies of a command's data held until it commits: encoded,
 	// framed, and as a log entry.
@@ -127,7 +127,7 @@ func (s *Service) reserveProposal(ctx context.Context, cmd storage.Command, wait
 		return nil, nil
 	}
 	// Small messages do not queue behind the chunks of large ones while there is memory to spare.
-	if size < shortChunk {
+	if size < minChunkSize {
 		if r := s.cfg.UploadMemory.Empty(); r.GrowIfAmple(proposalCopies * size) {
 			return r, nil
 		}

@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	// describeBatch is the number of messages per Describe command. Other commands for the shard
+	// backfillBatch is the number of messages per Describe command. Other commands for the shard
 	// wait while it is applied.
-	describeBatch = 256
+	backfillBatch = 256
 
-	// describeSlice is how long a Describer works before it pauses. The pause is normally just as
+	// backfillTimeSlice is how long a Describer works before it pauses. The pause is normally just as
 	// long. It is busyPauseFactor times longer while the node handles more than busyChangeRate
 	// mailbox changes per second.
-	describeSlice   = 5 * time.Millisecond
-	busyChangeRate  = 50
-	busyPauseFactor = 19
+	backfillTimeSlice = 5 * time.Millisecond
+	busyChangeRate    = 50
+	busyPauseFactor   = 19
 )
 
 // DescriberConfig configures a Describer. Mailboxes and Propose are required.
@@ -192,7 +192,7 @@ func (d *Describer) describe(t *leadership) (done bool, err error) {
 	if r, err = d.cfg.Mailboxes.cfg.Shards.Read(t.ctx, t.shard); err != nil {
 		return false, err
 	}
-	ids, err := r.Undescribed(describeBatch)
+	ids, err := r.Undescribed(backfillBatch)
 	if err != nil || len(ids) == 0 {
 		return err == nil, err
 	}
@@ -250,7 +250,7 @@ func (d *Describer) heading(t *leadership, id covey.BodyID) (h message.Heading, 
 func (d *Describer) throttle(ctx context.Context) error {
 	now := time.Now()
 	worked := now.Sub(d.since)
-	if worked < describeSlice {
+	if worked < backfillTimeSlice {
 		return ctx.Err()
 	}
 	d.sampleLoad(now)

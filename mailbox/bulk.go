@@ -115,7 +115,7 @@ func (s *bulkChange) empty(ctx context.Context, r storage.Reader, box storage.Ma
 	for err == nil && len(uids) > 0 {
 		var batch []storage.UIDRange
 		batch, uids = storage.Take(uids, batchSize)
-		if now, err := r.Mailbox(s.a.id, box.Name); err != nil || now.ID != box.ID {
+		if current, err := r.Mailbox(s.a.id, box.Name); err != nil || current.ID != box.ID {
 			return covey.Errorf(covey.Conflict, "mailbox %q was renamed or deleted", box.Name)
 		}
 		err = s.do(ctx, storage.Expunge{Account: s.a.id, Mailbox: box.ID, UIDs: batch})

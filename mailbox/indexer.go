@@ -45,8 +45,8 @@ const (
 	maxWaiting = 4096
 	// unusedTTL is how long an index is kept after its last search.
 	unusedTTL = 30 * 24 * time.Hour
-	// indexSlice is how long an update works before it pauses for an equal time.
-	indexSlice = 5 * time.Millisecond
+	// indexTimeSlice is how long an update works before it pauses for an equal time.
+	indexTimeSlice = 5 * time.Millisecond
 
 	diskCheckInterval = 10 * time.Second // between checks of free disk space
 	sweepInterval     = 10 * time.Minute // between sweeps of all indexes
@@ -231,7 +231,7 @@ type pass struct {
 // error if mail needs the disk space.
 func (p *pass) throttle() error {
 	worked := time.Since(p.since)
-	if worked < indexSlice {
+	if worked < indexTimeSlice {
 		return p.ctx.Err()
 	}
 	if p.x.Free() <= p.x.diskUsage {

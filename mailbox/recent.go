@@ -38,27 +38,27 @@ func newRecents() recents {
 }
 
 // first returns the first UID that is still recent, given the value stored in the shard.
-func (r recents) first(p mailboxKey, saved covey.UID) covey.UID {
+func (r recents) first(key mailboxKey, stored covey.UID) covey.UID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return max(r.boxes[p].next, saved, 1)
+	return max(r.boxes[key].next, stored, 1)
 }
 
 // take is like recents.first, and also marks all UIDs below the given one as no longer recent.
-func (r recents) take(p mailboxKey, box storage.Mailbox, next covey.UID) covey.UID {
+func (r recents) take(key mailboxKey, box storage.Mailbox, next covey.UID) covey.UID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	first := max(r.boxes[p].next, box.Recent, 1)
+	first := max(r.boxes[key].next, box.Recent, 1)
 	if next <= first {
 		return first
 	}
-	if _, known := r.boxes[p]; !known && len(r.boxes) >= maxRecents {
+	if _, known := r.boxes[key]; !known && len(r.boxes) >= maxRecents {
 		for other := range r.boxes { // evict an arbitrary entry
 			delete(r.boxes, other)
 			break
 		}
 	}
-	r.boxes[p] = recentBox{account: box.Account, next: next}
+	r.boxes[key] = recentBox{account: box.Account, next: next}
 	return first
 }
 
@@ -68,11 +68,11 @@ func (r recents) unsaved() map[covey.ShardID][]storage.RecentBox {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := make(map[covey.ShardID][]storage.RecentBox)
-	for p, b := range r.boxes {
+	for key, b := range r.boxes {
 		if b.saved {
-			delete(r.boxes, p)
-		} else if len(out[p.shard]) < storage.MaxRecent {
-			out[p.shard] = append(out[p.shard], storage.RecentBox{Account: b.account, Mailbox: p.id, Recent: b.next})
+			delete(r.boxes, key)
+		} else if len(out[key.shard]) < storage.MaxRecent {
+			out[key.shard] = append(out[key.shard], storage.RecentBox{Account: b.account, Mailbox: key.id, Recent: b.next})
 		}
 	}
 	return out
@@ -82,10 +82,10 @@ func (r recents) markSaved(id covey.ShardID, boxes []storage.RecentBox) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, b := range boxes {
-		p := mailboxKey{id, b.Mailbox}
-		if now, ok := r.boxes[p]; ok && now.next == b.Recent {
-			now.saved = true
-			r.boxes[p] = now
+		key := mailboxKey{id, b.Mailbox}
+		if current, ok := r.boxes[key]; ok && current.next == b.Recent {
+			current.saved = true
+			r.boxes[key] = current
 		}
 	}
 }

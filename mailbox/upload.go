@@ -133,9 +133,9 @@ func (p parserInput) Read(b []byte) (int, error) {
 // scarce the chunks are shorter, so an upload that has started never waits for buffers.
 func (u *Upload) growOrFlush() error {
 	switch size := cap(u.buf); {
-	case size < shortChunk:
-		u.resize(min(2*size, shortChunk))
-	case size < storage.ChunkSize && u.admission.growIfAmple(storage.ChunkSize-shortChunk):
+	case size < minChunkSize:
+		u.resize(min(2*size, minChunkSize))
+	case size < storage.ChunkSize && u.admission.growIfAmple(storage.ChunkSize-minChunkSize):
 		u.resize(storage.ChunkSize)
 	default:
 		u.admission.renewSlot(stallTimeout)

@@ -51,7 +51,7 @@ func (c *checker) databases(f *folder.Folder, log *seglog.Log) {
 		if st, err := directory.OpenState(directory.Config{Path: f.Path("directory.db")}); err != nil {
 			c.problem("directory", err)
 		} else {
-			c.connected("directory", st, log.Group(covey.DirectoryShard))
+			c.checkLogContinuity("directory", st, log.Group(covey.DirectoryShard))
 			c.problems("directory", st.Check(c.ctx))
 			c.problem("directory", st.Close())
 		}
@@ -66,7 +66,7 @@ func (c *checker) databases(f *folder.Folder, log *seglog.Log) {
 			c.problem(name, err)
 			continue
 		}
-		c.connected(name, st, log.Group(id))
+		c.checkLogContinuity(name, st, log.Group(id))
 		c.shard(id, st, log)
 		c.problem(name, st.Close())
 	}
@@ -85,9 +85,9 @@ func (c *checker) present(name, path string, log *seglog.Group) bool {
 	return false
 }
 
-// connected checks that the log continues without a gap from the last entry that the database
+// checkLogContinuity checks that the log continues without a gap from the last entry that the database
 // applied. A node with such a gap refuses to start.
-func (c *checker) connected(name string, st interface{ Applied() uint64 }, log *seglog.Group) {
+func (c *checker) checkLogContinuity(name string, st interface{ Applied() uint64 }, log *seglog.Group) {
 	var installed []byte
 	if s, ok := st.(interface{ Installed() []byte }); ok {
 		installed = s.Installed()

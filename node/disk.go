@@ -52,7 +52,7 @@ func openDisk(f *folder.Folder, space func(string) (int64, error), reserveSize i
 	d := &disk{dir: f.Dir, space: space, reserveSize: reserveSize, log: log.With("component", "disk")}
 	d.reserve = durable.NewReserve(f.FS, f.Path("reserve"), reserveSize)
 	d.startReserve = durable.NewReserve(f.FS, f.Path("reserve.start"), reserveSize/16)
-	if err := d.hold(f); err != nil {
+	if err := d.allocateReserve(f); err != nil {
 		return nil, fmt.Errorf("allocate disk reserve: %w", err)
 	}
 	found := d.reserve.Held()
@@ -68,9 +68,9 @@ func openDisk(f *folder.Folder, space func(string) (int64, error), reserveSize i
 	return d, nil
 }
 
-// hold allocates the reserve if its file exists or there is enough space. An attempt without enough
+// allocateReserve allocates the reserve if its file exists or there is enough space. An attempt without enough
 // space would use up the space that startup needs.
-func (d *disk) hold(f *folder.Folder) error {
+func (d *disk) allocateReserve(f *folder.Folder) error {
 	free, err := d.space(d.dir)
 	if err != nil {
 		return fmt.Errorf("read free space of %s: %w", d.dir, err)
@@ -127,21 +127,21 @@ func (d *disk) update(free int64) {
 	}
 }
 
-// Free space thresholds for leadership, as multiples of the reserve. Below leaveLead, the node
-// transfers leadership to nodes with more space; at takeLead or above, it may lead again. The gap
+// Free space thresholds for leadership, as multiples of the reserve. Below lowSpaceFactor, the node
+// transfers leadership to nodes with more space; at recoveredSpaceFactor or above, it may lead again. The gap
 // allows for a log segment, which is allocated all at once, and for a checkpoint's temporary space.
 const (
-	leaveLead = 2
-	takeLead  = 4
+	lowSpaceFactor       = 2
+	recoveredSpaceFactor = 4
 )
 
 // updateLow decides whether other nodes should lead. The argument is the free space, not counting
 // the reserve.
 func (d *disk) updateLow(left int64) {
 	switch low := d.low.Load(); {
-	case !low && left < leaveLead*d.reserveSize:
+	case !low && left < lowSpaceFactor*d.reserveSize:
 		d.low.Store(true)
-	case low && left >= takeLead*d.reserveSize:
+	case low && left >= recoveredSpaceFactor*d.reserveSize:
 		d.low.Store(false)
 	}
 }
@@ -206,8 +206,8 @@ const (
 	uploadShare = 16
 	// uploadFloor is the free space above which no account is limited.
 	uploadFloor = 10 << 30
-	// crowdedInterval is the minimum time between warnings about large accounts.
-	crowdedInterval = 10 * time.Minute
+	// largeAccountWarnInterval is the minimum time between warnings about large accounts.
+	largeAccountWarnInterval = 10 * time.Minute
 )
 
 // spare returns the free bytes, less one disk_reserve that is kept for incoming mail.
@@ -222,11 +222,11 @@ func (d *disk) maxAccountSize() int64 {
 	return max(left, 0) * uploadShare
 }
 
-// warnCrowded logs a rate-limited warning that an upload was rejected; see maxAccountSize.
-func (n *Node) warnCrowded(id covey.AccountID, size int64) {
+// warnLargeAccount logs a rate-limited warning that an upload was rejected; see maxAccountSize.
+func (n *Node) warnLargeAccount(id covey.AccountID, size int64) {
 	now := time.Now().UnixNano()
 	last := n.disk.warned.Load()
-	if last != 0 && now-last < int64(crowdedInterval) || !n.disk.warned.CompareAndSwap(last, now) {
+	if last != 0 && now-last < int64(largeAccountWarnInterval) || !n.disk.warned.CompareAndSwap(last, now) {
 		return
 	}
 	a, _ := n.engine.directory.ByID(context.Background(), id) // on error, log an empty address
@@ -266,9 +266,9 @@ func (n *Node) watchDisk(ctx context.Context) {
 	})
 }
 
-// shardRoom returns an error if there is no disk space for changing a shard. If this node leads a
+// checkShardSpace returns an error if there is no disk space for changing a shard. If this node leads a
 // shard that no other node can take over, half of the reserve may be used for deleting mail.
-func (n *Node) shardRoom(id covey.ShardID) error {
+func (n *Node) checkShardSpace(id covey.ShardID) error {
 	if leader, _ := n.table.Known(id); leader == n.dataDir.ID && n.disk.exhausted() {
 		return n.disk.checkSpace()
 	}

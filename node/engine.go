@@ -138,9 +138,9 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 	n.metrics.MustRegister(m.Collectors()...)
 	// Create this before opening the state machines, which call it as soon as they apply commands.
 	e.mailboxes = mailbox.New(mailbox.Config{
-		Shards: e.shards, Bodies: e.log, Repair: e.scrubber.Repair, Room: n.shardRoom, Logger: n.cfg.Logger,
-		UploadMemory: n.memory.uploads, ProposalMemory: n.memory.proposals, UploadTurns: n.memory.turns,
-		Most: n.disk.maxAccountSize, Crowded: n.warnCrowded, Headings: n.headings,
+		Shards: e.shards, Bodies: e.log, Repair: e.scrubber.Repair, Room: n.checkShardSpace, Logger: n.cfg.Logger,
+		UploadMemory: n.memory.uploads, ProposalMemory: n.memory.proposals, UploadTurns: n.memory.uploadSlots,
+		Most: n.disk.maxAccountSize, Crowded: n.warnLargeAccount, Headings: n.headings,
 		Uploads: mailbox.NewSequence(n.dataDir.ID, n.dataDir.Self.Boot),
 		Index: &mailbox.IndexConfig{
 			FS: n.dataDir.FS, Dir: n.dataDir.IndexPath, Shards: covey.ShardID(n.dataDir.Self.Shards), Free: n.disk.spare,

@@ -41,8 +41,8 @@ const (
 
 	// chunksPerCPU limits the message chunks in flight, however much memory there is. More chunks
 	// add no throughput: they only lengthen the CPU run queue, which delays Raft heartbeats.
-	chunksPerCPU = 4
-	maxTurns     = 64
+	chunksPerCPU   = 4
+	maxUploadSlots = 64
 
 	// How long new work waits for memory. Incoming mail waits longer than a user's request, because
 	// a sending server is patient and a deferral delays its message by minutes.
@@ -87,7 +87,7 @@ func (n *Node) warnIfAboveCgroup() {
 type budgets struct {
 	total                                               int64
 	connections, requests, uploads, proposals, outbound *memory.Budget
-	turns                                               *memory.Budget // slots for uploads that are read at full speed; not bytes
+	uploadSlots                                         *memory.Budget // slots for uploads that are read at full speed; not bytes
 }
 
 func newBudgets(total int64) budgets {
@@ -96,7 +96,7 @@ func newBudgets(total int64) budgets {
 	b.requests = memory.New(b.share(requestsShare), requestWait)
 	b.uploads = memory.New(b.share(uploadsShare), mailWait)
 	b.proposals = memory.New(min(b.share(proposalsShare), int64(runtime.GOMAXPROCS(0))*chunksPerCPU*mailbox.ChunkProposalMemory), mailWait)
-	b.turns = memory.New(min(b.share(proposalsShare)/mailbox.ChunkProposalMemory, maxTurns), mailWait)
+	b.uploadSlots = memory.New(min(b.share(proposalsShare)/mailbox.ChunkProposalMemory, maxUploadSlots), mailWait)
 	b.outbound = memory.New(b.share(outboundShare), mailWait)
 	return b
 }
@@ -164,7 +164,7 @@ func (b budgets) collectors() []prometheus.Collector {
 		stats := func() memory.Stats {
 			s := budget.Stats()
 			if budget == b.uploads { // an upload first waits for an upload slot
-				turns := b.turns.Stats()
+				turns := b.uploadSlots.Stats()
 				s.Waiting, s.Deferred = s.Waiting+turns.Waiting, s.Deferred+turns.Deferred
 			}
 			return s

@@ -201,7 +201,7 @@ func (n *Node) newServers() (err error) {
 	if err := n.newMTA(trusted, clearText); err != nil {
 		return err
 	}
-	if err := n.makeWeb(clearText); err != nil {
+	if err := n.newWebmail(clearText); err != nil {
 		return err
 	}
 	for _, m := range [][]prometheus.Collector{sm.Collectors(), im.Collectors(), pm.Collectors(), conns.Collectors()} {

@@ -13,9 +13,9 @@ import (
 	"github.com/covey-mail/covey/webmail"
 )
 
-// makeWeb creates the webmail server. A node needs one even without an HTTP listener, to serve the
+// newWebmail creates the webmail server. A node needs one even without an HTTP listener, to serve the
 // requests that other nodes forward.
-func (n *Node) makeWeb(clear logon.ClearText) error {
+func (n *Node) newWebmail(clear logon.ClearText) error {
 	proxies, err := parsePrefixes("[limits] http_proxies", n.cfg.Limits.HTTPProxies)
 	if err != nil {
 		return err

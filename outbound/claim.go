@@ -96,7 +96,7 @@ func (w *worker) prepareClaim(j job) (jobs []job, cmd storage.Attempt) {
 	// After a failed claim, drop the shard's other queued jobs. While the shard has no leader, each
 	// of them would block a worker until its claim timed out.
 	drop := s.stopping.Err() != nil || s.sending.Err() != nil || !inContact ||
-		!j.received.After(s.claimFailed[j.Shard]) || w.site.crowded(now) && !connected
+		!j.received.After(s.claimFailed[j.Shard]) || w.site.atConnLimit(now) && !connected
 	batch := []job{j}
 	if w.site.pausedUntil.After(now) && !w.site.pauseCause.untried { // the site is paused, so all its mail will be deferred: claim it together
 		batch = append(batch, w.site.takeOffersLocked(j.Shard)...)

@@ -41,16 +41,16 @@ func (s *sender) classify(j job, to storage.OutgoingRecipient, got client.Result
 	return s.result(j, to, storage.PutOff, text)
 }
 
-// saidSeparator separates the host name from its reply in the stored reason. Queue entries contain
+// replySeparator separates the host name from its reply in the stored reason. Queue entries contain
 // it, so it must not change.
-const saidSeparator = " said: "
+const replySeparator = " said: "
 
-func formatReply(r client.Reply) string { return r.Host + saidSeparator + r.String() }
+func formatReply(r client.Reply) string { return r.Host + replySeparator + r.String() }
 
 // splitReason splits text from formatReply or reason into the remote host and its reply. The host
 // is empty if the text is an error from Covey itself.
 func splitReason(text string) (host, reply string) {
-	host, reply, ok := strings.Cut(text, saidSeparator)
+	host, reply, ok := strings.Cut(text, replySeparator)
 	if !ok || strings.Contains(host, " ") {
 		return "", text
 	}

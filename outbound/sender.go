@@ -236,7 +236,7 @@ func (s *sender) next(w *worker) (j job, ok bool) {
 	st, connected, mayIdle := w.site, w.usable(), w.mayIdle()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !connected && st.workers > 1 && st.crowded(s.cfg.Now()) { // leave the queue to connected workers
+	if !connected && st.workers > 1 && st.atConnLimit(s.cfg.Now()) { // leave the queue to connected workers
 		s.removeWorkerLocked(st)
 		return j, false
 	}

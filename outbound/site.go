@@ -7,13 +7,13 @@ import (
 const (
 	// initialConns and maxSiteConns are a site's initial and highest connection limits.
 	initialConns, maxSiteConns = 5, 20
-	// crowdedPause is how long a site is paused when it refuses an additional connection.
-	crowdedPause = 5 * time.Second
+	// connLimitPause is how long a site is paused when it refuses an additional connection.
+	connLimitPause = 5 * time.Second
 	// minReopenInterval limits how often reopen can unpause the same site.
 	minReopenInterval = 10 * time.Second
-	// retryTurn keeps retries from starving. New mail has priority, but one in every retryTurn jobs
+	// retryOneIn keeps retries from starving. New mail has priority, but one in every retryOneIn jobs
 	// of a site is a retry, if any is waiting.
-	retryTurn = 5
+	retryOneIn = 5
 )
 
 // A site is the set of servers for a domain. With a smarthost, all remote domains share one site.
@@ -36,15 +36,15 @@ type site struct {
 
 func (st *site) waiting() int { return len(st.fresh) + len(st.retries) }
 
-// crowded reports whether the site is up, but is paused because it accepts no more connections.
-func (st *site) crowded(now time.Time) bool {
+// atConnLimit reports whether the site is up, but is paused because it accepts no more connections.
+func (st *site) atConnLimit(now time.Time) bool {
 	return st.pauseCause.untried && st.pausedUntil.After(now)
 }
 
 func (st *site) nextLocked() (j job) {
 	st.turn++
 	queue := &st.fresh
-	if len(st.fresh) == 0 || len(st.retries) > 0 && st.turn%retryTurn == 0 {
+	if len(st.fresh) == 0 || len(st.retries) > 0 && st.turn%retryOneIn == 0 {
 		queue = &st.retries
 	}
 	j, (*queue)[0] = (*queue)[0], job{}
@@ -160,7 +160,7 @@ func (s *sender) connectFailed(st *site, cause failure) failure {
 	case st.open > 0:
 		st.limit = st.open
 		cause = failure{text: cause.text, untried: true}
-		st.pausedUntil, st.pauseCause = now.Add(crowdedPause), cause
+		st.pausedUntil, st.pauseCause = now.Add(connLimitPause), cause
 	case !st.pausedUntil.After(now): // otherwise another worker has already recorded it
 		st.failures++
 		st.pausedUntil, st.pauseCause = now.Add(siteBackoff(st.failures)), cause

@@ -192,7 +192,7 @@ func (w *worker) connect() *failure {
 		}
 		if errors.Is(dialErr, errProviderBusy) {
 			busy := failure{text: dialErr.Error(), untried: true}
-			s.pauseSite(w.site, crowdedPause, busy)
+			s.pauseSite(w.site, connLimitPause, busy)
 			return &busy
 		}
 		never, slow := w.applyGreetingRules(dialErr)

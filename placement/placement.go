@@ -56,14 +56,14 @@ const directoryVoters = 5
 //
 // A shard without a live majority stays unchanged, since Raft could not change it. While one of a
 // shard's replicas is Down, the others are not moved to improve zone spread or balance.
-func Plan(nodes []Node, current Map, shards, replicas int) Map {
+func Plan(nodes []Node, current Map, numShards, numReplicas int) Map {
 	p := newPlanner(nodes)
 	p.keepPairs = true
-	ids := make([]covey.ShardID, shards)
+	ids := make([]covey.ShardID, numShards)
 	for i := range ids {
 		ids[i] = covey.ShardID(i + 1)
 	}
-	return p.plan(ids, current, replicas)
+	return p.plan(ids, current, numReplicas)
 }
 
 // Directory returns the voters of group 0, an odd number up to five, and its learners, which are
@@ -94,7 +94,7 @@ func Directory(nodes []Node, current Assignment) (voters, learners Assignment) {
 // The lost result lists shards with no other replica on a node that is alive or Down. The
 // lostQuorum result lists the other shards that would lack a live majority, or enough nodes for
 // their replicas.
-func Removal(nodes []Node, m Map, replicas int, id covey.NodeID) (lostQuorum, lost []covey.ShardID) {
+func Removal(nodes []Node, m Map, numReplicas int, id covey.NodeID) (lostQuorum, lost []covey.ShardID) {
 	state := make(map[covey.NodeID]State)
 	holders := 0
 	for _, n := range nodes {
@@ -123,7 +123,7 @@ func Removal(nodes []Node, m Map, replicas int, id covey.NodeID) (lostQuorum, lo
 		switch {
 		case known == 0:
 			lost = append(lost, s)
-		case live < majority(len(voters)) || holders < min(replicas, len(voters)):
+		case live < majority(len(voters)) || holders < min(numReplicas, len(voters)):
 			lostQuorum = append(lostQuorum, s)
 		}
 	}

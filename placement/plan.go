@@ -171,13 +171,13 @@ func (p *planner) drop(s covey.ShardID, id covey.NodeID) {
 }
 
 // sameZone counts the replicas of shard s in node id's zone. It skips the node passed as without.
-func (p *planner) sameZone(s covey.ShardID, id, without covey.NodeID) (n int) {
+func (p *planner) sameZone(s covey.ShardID, id, excluded covey.NodeID) (n int) {
 	zone := p.nodes[id].Zone
 	if zone == "" {
 		return 0
 	}
 	for _, v := range p.want[s] {
-		if v != without && p.nodes[v].Zone == zone {
+		if v != excluded && p.nodes[v].Zone == zone {
 			n++
 		}
 	}
@@ -188,7 +188,7 @@ func (p *planner) sameZone(s covey.ShardID, id, without covey.NodeID) (n int) {
 // as without. It prefers the most disk space, then the fewest replicas of s in the same zone, then
 // the lowest load. Ties are broken differently for each shard, so that a node shares shards with
 // many others, which divide its work when it dies.
-func (p *planner) best(s covey.ShardID, candidates []covey.NodeID, without covey.NodeID) (covey.NodeID, bool) {
+func (p *planner) best(s covey.ShardID, candidates []covey.NodeID, excluded covey.NodeID) (covey.NodeID, bool) {
 	var best covey.NodeID
 	for _, id := range candidates {
 		if slices.Contains(p.want[s], id) {
@@ -196,7 +196,7 @@ func (p *planner) best(s covey.ShardID, candidates []covey.NodeID, without covey
 		}
 		if best == 0 || cmp.Or(
 			cmp.Compare(p.nodes[id].Room, p.nodes[best].Room),
-			cmp.Compare(p.sameZone(s, id, without), p.sameZone(s, best, without)),
+			cmp.Compare(p.sameZone(s, id, excluded), p.sameZone(s, best, excluded)),
 			cmp.Compare(p.load[id], p.load[best]),
 			cmp.Compare(tieBreaker(s, id), tieBreaker(s, best))) < 0 {
 			best = id

@@ -197,7 +197,7 @@ func (s *session) completeLogin(ctx context.Context, acct directory.Account) err
 			return s.relay(upstream)
 		}
 	}
-	if err := s.openDrop(ctx, acct); err != nil {
+	if err := s.openLocalMaildrop(ctx, acct); err != nil {
 		return err
 	}
 	s.ended = s.srv.cfg.Register.Begin(s.peer(), acct)
@@ -207,14 +207,14 @@ func (s *session) completeLogin(ctx context.Context, acct directory.Account) err
 	return nil
 }
 
-// openDrop opens the maildrop on this node.
-func (s *session) openDrop(ctx context.Context, acct directory.Account) (err error) {
+// openLocalMaildrop opens the maildrop on this node.
+func (s *session) openLocalMaildrop(ctx context.Context, acct directory.Account) (err error) {
 	s.drop, err = openMaildrop(ctx, s.srv.cfg.Mail.Account(acct.ID, acct.Shard, acct.Quota))
 	if err != nil {
 		return err
 	}
 	if err := s.srv.growths.measure(ctx, acct.ID, s.drop); err != nil {
-		s.closeDrop()
+		s.closeMaildrop()
 		return err
 	}
 	s.srv.mu.Lock()

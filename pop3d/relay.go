@@ -90,7 +90,7 @@ func (s *session) resume(ctx context.Context) string {
 	s.account = directory.Account{ID: from.Account, Shard: from.Shard, Address: from.Address, Quota: from.Quota}
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	if err := s.openDrop(ctx, s.account); err != nil {
+	if err := s.openLocalMaildrop(ctx, s.account); err != nil {
 		_ = relay.Reject(s.conn, err) // the relaying node may have disconnected
 		return "refused: " + err.Error()
 	}

@@ -63,7 +63,7 @@ func (s *session) growWriter() error {
 		return disconnect("connection lost")
 	}
 	s.putWriter()
-	s.w = s.srv.senders.Get().(*bufio.Writer)
+	s.w = s.srv.largeWriters.Get().(*bufio.Writer)
 	s.w.Reset(s.conn)
 	return nil
 }
@@ -72,7 +72,7 @@ func (s *session) growWriter() error {
 func (s *session) putWriter() {
 	s.w.Reset(nil)
 	if s.w.Size() >= sendBuffer {
-		s.srv.senders.Put(s.w)
+		s.srv.largeWriters.Put(s.w)
 	} else {
 		s.srv.writers.Put(s.w)
 	}
@@ -174,7 +174,7 @@ func (st *stuffer) write(p []byte) (enough bool) {
 		from = at
 	}
 	at := 0
-	for at < len(p) && !st.enough() {
+	for at < len(p) && !st.limitReached() {
 		if st.start && p[at] == '.' {
 			insert(at, '.')
 		}
@@ -193,11 +193,11 @@ func (st *stuffer) write(p []byte) (enough bool) {
 		at = end + 1
 	}
 	_, _ = st.w.Write(p[from:at])
-	return st.enough()
+	return st.limitReached()
 }
 
-// enough reports whether all requested lines have been written.
-func (st *stuffer) enough() bool { return st.body && st.lines == 0 }
+// limitReached reports whether all requested lines have been written.
+func (st *stuffer) limitReached() bool { return st.body && st.lines == 0 }
 
 // part updates the state for bytes within one line.
 func (st *stuffer) part(p []byte) {

@@ -115,16 +115,16 @@ func (cfg Config) validate() (Config, error) {
 
 // A Server runs POP3 sessions. It is safe for concurrent use.
 type Server struct {
-	cfg     Config
-	buffers sync.Pool       // *[]byte of bufferSize, for sending messages
-	readers sync.Pool       // *bufio.Reader of maxAuthLine
-	writers sync.Pool       // *bufio.Writer of replyBuffer
-	senders sync.Pool       // *bufio.Writer of sendBuffer
-	ctx     context.Context // shared by all sessions; canceled by Close
-	cancel  context.CancelFunc
-	stop    chan struct{}  // closed by Shutdown and Close
-	running sync.WaitGroup // sessions
-	growths growthCache
+	cfg          Config
+	buffers      sync.Pool       // *[]byte of bufferSize, for sending messages
+	readers      sync.Pool       // *bufio.Reader of maxAuthLine
+	writers      sync.Pool       // *bufio.Writer of replyBuffer
+	largeWriters sync.Pool       // *bufio.Writer of sendBuffer
+	ctx          context.Context // shared by all sessions; canceled by Close
+	cancel       context.CancelFunc
+	stop         chan struct{}  // closed by Shutdown and Close
+	running      sync.WaitGroup // sessions
+	growths      growthCache
 
 	mu        sync.Mutex // guards the following fields
 	stopping  bool
@@ -145,15 +145,15 @@ func New(cfg Config) (*Server, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Server{
 		cfg: cfg, ctx: ctx, cancel: cancel,
-		buffers:   sync.Pool{New: func() any { b := make([]byte, bufferSize); return &b }},
-		readers:   sync.Pool{New: func() any { return bufio.NewReaderSize(nil, maxAuthLine) }},
-		writers:   sync.Pool{New: func() any { return bufio.NewWriterSize(nil, replyBuffer) }},
-		senders:   sync.Pool{New: func() any { return bufio.NewWriterSize(nil, sendBuffer) }},
-		stop:      make(chan struct{}),
-		growths:   growthCache{entries: recent.New[dropID, growth](maxCachedGrowths)},
-		listeners: make(map[net.Listener]struct{}),
-		sessions:  make(map[*session]directory.Account),
-		relays:    make(map[*relay.Relay]directory.Account),
+		buffers:      sync.Pool{New: func() any { b := make([]byte, bufferSize); return &b }},
+		readers:      sync.Pool{New: func() any { return bufio.NewReaderSize(nil, maxAuthLine) }},
+		writers:      sync.Pool{New: func() any { return bufio.NewWriterSize(nil, replyBuffer) }},
+		largeWriters: sync.Pool{New: func() any { return bufio.NewWriterSize(nil, sendBuffer) }},
+		stop:         make(chan struct{}),
+		growths:      growthCache{entries: recent.New[maildropID, growth](maxCachedGrowths)},
+		listeners:    make(map[net.Listener]struct{}),
+		sessions:     make(map[*session]directory.Account),
+		relays:       make(map[*relay.Relay]directory.Account),
 	}, nil
 }
 

@@ -102,7 +102,7 @@ func (s *session) limits(session time.Duration) serve.Limits {
 
 // finish releases the session's resources without removing any messages, and logs the session.
 func (s *session) finish() {
-	s.closeDrop()
+	s.closeMaildrop()
 	serve.Linger(s.conn)
 	_ = s.conn.Close()
 	s.releaseBuffers()
@@ -116,8 +116,8 @@ func (s *session) finish() {
 		slog.Uint64("removed", uint64(s.removed)), slog.Duration("took", time.Since(s.started).Round(time.Millisecond)))
 }
 
-// closeDrop closes the maildrop, if one is open.
-func (s *session) closeDrop() {
+// closeMaildrop closes the maildrop, if one is open.
+func (s *session) closeMaildrop() {
 	if s.drop != nil {
 		s.drop.close()
 		s.drop = nil

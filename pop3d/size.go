@@ -22,8 +22,8 @@ type growth struct {
 	extra   map[covey.UID]int64 // extra bytes per message; immutable once shared
 }
 
-// A dropID identifies an INBOX for as long as its UIDs are valid.
-type dropID struct {
+// A maildropID identifies an INBOX for as long as its UIDs are valid.
+type maildropID struct {
 	account  covey.AccountID
 	validity uint32
 }
@@ -35,12 +35,12 @@ const maxCachedGrowths = 1 << 16
 // messages.
 type growthCache struct {
 	mu      sync.Mutex // guards entries
-	entries *recent.Map[dropID, growth]
+	entries *recent.Map[maildropID, growth]
 }
 
 // measure determines the transmitted sizes of a maildrop's messages.
 func (g *growthCache) measure(ctx context.Context, account covey.AccountID, d *maildrop) error {
-	id := dropID{account, d.box.UIDValidity}
+	id := maildropID{account, d.box.UIDValidity}
 	g.mu.Lock()
 	known, _ := g.entries.Load(id)
 	g.mu.Unlock()

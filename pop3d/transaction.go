@@ -190,7 +190,7 @@ func (s *session) quit(ctx context.Context, arg string) error {
 		}
 		s.removed = s.drop.marked
 		s.srv.cfg.Metrics.Removed.Add(float64(s.removed))
-		s.closeDrop() // unlock before replying, so that the client can log in again immediately
+		s.closeMaildrop() // unlock before replying, so that the client can log in again immediately
 	}
 	s.ok("bye")
 	return disconnect("quit")

@@ -112,7 +112,7 @@ func (g *group) open(voters []covey.NodeID, term uint64) error {
 	if err != nil {
 		return err
 	}
-	if err := g.repairSnapshotMark(rec); err != nil {
+	if err := g.logInstalledSnapshot(rec); err != nil {
 		return err
 	}
 	if err := g.ensureMembership(voters, term); err != nil {
@@ -227,7 +227,7 @@ func Connected(log *seglog.Group, applied uint64, installed []byte) error {
 	if err != nil {
 		return err
 	}
-	if missing, err := rec.markMissing(log, applied); err != nil || missing {
+	if missing, err := rec.snapshotUnlogged(log, applied); err != nil || missing {
 		return err // Add writes a missing snapshot record
 	}
 	hs, _, err := log.InitialState()

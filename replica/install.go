@@ -203,9 +203,9 @@ func parseRecord(b []byte) (*installRecord, error) {
 	return rec, nil
 }
 
-// markMissing reports whether the log lacks the record of an installed snapshot: the log is
+// snapshotUnlogged reports whether the log lacks the record of an installed snapshot: the log is
 // unchanged since before the installation, and the state machine has applied nothing since.
-func (r *installRecord) markMissing(log *seglog.Group, applied uint64) (bool, error) {
+func (r *installRecord) snapshotUnlogged(log *seglog.Group, applied uint64) (bool, error) {
 	if r == nil || applied > r.meta.GetIndex() {
 		return false, nil
 	}
@@ -231,9 +231,9 @@ func (r *installRecord) markMissing(log *seglog.Group, applied uint64) (bool, er
 	return term != r.meta.GetTerm(), nil
 }
 
-// repairSnapshotMark logs an installed snapshot if the node crashed before it could do so.
-func (g *group) repairSnapshotMark(r *installRecord) error {
-	missing, err := r.markMissing(g.log, g.sm.Applied())
+// logInstalledSnapshot logs an installed snapshot if the node crashed before it could do so.
+func (g *group) logInstalledSnapshot(r *installRecord) error {
+	missing, err := r.snapshotUnlogged(g.log, g.sm.Applied())
 	if err != nil || !missing {
 		return err
 	}

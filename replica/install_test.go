@@ -83,7 +83,7 @@ func foundLog(p *peer, state *recorder) (string, error) {
 	if err != nil || rec == nil {
 		return "nothing", err
 	}
-	if missing, err := rec.markMissing(log.Group(0), state.Applied()); err != nil || missing {
+	if missing, err := rec.snapshotUnlogged(log.Group(0), state.Applied()); err != nil || missing {
 		return "copy without mark", err
 	}
 	return "copy and mark", nil

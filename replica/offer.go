@@ -87,15 +87,15 @@ func (s *offers) reserve() bool {
 // must be authenticated. A chunk has at most snapshot.ChunkSize bytes; an empty one marks the end.
 // ServeSnapshot reads from disk and may be called concurrently. NotFound means that the snapshot is
 // gone and a new one must be offered.
-func (h *Host) ServeSnapshot(from covey.NodeID, req SnapshotRequest) ([]byte, error) {
+func (h *Host) ServeSnapshot(requester covey.NodeID, req SnapshotRequest) ([]byte, error) {
 	o := h.offers.find(req.ID)
-	if o == nil || o.group.id != req.Group || !o.touch(from, h.now.Load()) {
-		return nil, covey.Errorf(covey.NotFound, "shard %d: snapshot %x is not available to node %s", req.Group, req.ID, from)
+	if o == nil || o.group.id != req.Group || !o.touch(requester, h.now.Load()) {
+		return nil, covey.Errorf(covey.NotFound, "shard %d: snapshot %x is not available to node %s", req.Group, req.ID, requester)
 	}
 	o.reading.Lock()
 	b, err := o.snap.ReadChunk(req.Chunk)
 	o.reading.Unlock()
-	o.touch(from, h.now.Load())
+	o.touch(requester, h.now.Load())
 	switch {
 	case errors.Is(err, io.EOF):
 		return nil, nil
@@ -309,20 +309,20 @@ func (l *loop) tickOffers(g *group, members map[covey.NodeID]tracker.Progress) {
 // offerInUse reports whether an offer is still needed. It deletes the followers that are fetching
 // the snapshot from the waits map, and drops receivers that have caught up or are gone.
 func (l *loop) offerInUse(g *group, o *offer, members map[covey.NodeID]tracker.Progress, waits map[covey.NodeID]bool) bool {
-	again := 2 * uint64(l.h.cfg.ElectionTicks)
-	idle := max(again, uint64(snapshotIdleTimeout/l.h.cfg.Tick))
+	twoTimeouts := 2 * uint64(l.h.cfg.ElectionTicks)
+	idle := max(twoTimeouts, uint64(snapshotIdleTimeout/l.h.cfg.Tick))
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	taken := len(o.receivers) > 0
+	hadReceivers := len(o.receivers) > 0
 	for node, t := range o.receivers {
 		pr, member := members[node]
 		if !member || l.ticks-t.requested > idle || pr.Match >= o.meta.GetIndex() {
 			delete(o.receivers, node)
-		} else if l.ticks-max(t.requested, t.offered) <= again && !o.broken.Load() {
+		} else if l.ticks-max(t.requested, t.offered) <= twoTimeouts && !o.broken.Load() {
 			delete(waits, node)
 		}
 	}
-	return len(o.receivers) > 0 || !taken && (g.isLeader || g.restore != nil) && l.ticks-o.opened <= 2*again
+	return len(o.receivers) > 0 || !hadReceivers && (g.isLeader || g.restore != nil) && l.ticks-o.opened <= 2*twoTimeouts
 }
 
 // withdraw ends an offer.

@@ -160,8 +160,8 @@ func (g *group) noteResponse(from covey.NodeID, m *raftpb.Message, now uint64) {
 
 // respondedWithin reports whether a member responded to this leader within a number of ticks.
 func (g *group) respondedWithin(node covey.NodeID, now uint64, ticks int) bool {
-	at, heard := g.lastResponse[node]
-	return heard && now-at <= uint64(ticks)
+	at, responded := g.lastResponse[node]
+	return responded && now-at <= uint64(ticks)
 }
 
 func nodeIDs(ids []uint64) []covey.NodeID {

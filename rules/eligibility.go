@@ -24,7 +24,7 @@ type Letter struct {
 // reply (RFC 3834 section 2, RFC 5230 section 4.6). This prevents loops between autoresponders.
 func (l *Letter) Automatic() bool {
 	switch {
-	case l.Sender.IsZero(), l.Sender.Domain == "", isRobot(l.Sender.Local):
+	case l.Sender.IsZero(), l.Sender.Domain == "", isUnattended(l.Sender.Local):
 		return true
 	case l.Heading.ListID != "", l.Heading.ListPost != "", l.Heading.ListUnsubscribe != "":
 		return true
@@ -64,17 +64,17 @@ func forbidsReply(name, value string) bool {
 	return strings.HasPrefix(name, "list-") || marksSpam(name, value)
 }
 
-// robots are substrings that identify unattended addresses.
-var robots = []string{"mailer-daemon", "listserv", "majordomo", "noreply", "no-reply", "no_reply", "donotreply", "do-not-reply", "do_not_reply"}
+// unattendedNames are substrings that identify unattended addresses.
+var unattendedNames = []string{"mailer-daemon", "listserv", "majordomo", "noreply", "no-reply", "no_reply", "donotreply", "do-not-reply", "do_not_reply"}
 
-// isRobot reports whether a local part belongs to an unattended address. This includes VERP
+// isUnattended reports whether a local part belongs to an unattended address. This includes VERP
 // addresses such as bounces+123-alice=example.org. A reply to that address would count as a bounce,
 // and the sender might stop sending mail to alice.
-func isRobot(local string) bool {
+func isUnattended(local string) bool {
 	base, _, _ := strings.Cut(strings.ToLower(local), "+")
 	return strings.HasPrefix(base, "owner-") || strings.HasSuffix(base, "-owner") || strings.HasSuffix(base, "-request") ||
 		strings.HasPrefix(base, "bounce") || strings.HasSuffix(base, "-bounces") ||
-		slices.ContainsFunc(robots, func(name string) bool { return strings.Contains(base, name) })
+		slices.ContainsFunc(unattendedNames, func(name string) bool { return strings.Contains(base, name) })
 }
 
 // maxLookups is how many of a message's addresses Addressed checks.

@@ -121,7 +121,7 @@ func (c *Condition) matches(p *parts) bool {
 		return false // Check rejects such a condition
 	}
 	text := n.Folded()
-	return slices.ContainsFunc(p.of(c.Part), func(s string) bool { return s == text || !c.Is && strings.Contains(s, text) })
+	return slices.ContainsFunc(p.normalized(c.Part), func(s string) bool { return s == text || !c.Is && strings.Contains(s, text) })
 }
 
 // parts caches the normalized texts of a message by Part. They are computed on first use, because a
@@ -132,7 +132,7 @@ type parts struct {
 	text   [lastPart][]string
 }
 
-func (p *parts) of(part Part) []string {
+func (p *parts) normalized(part Part) []string {
 	if p.cached[part] {
 		return p.text[part]
 	}
@@ -236,7 +236,7 @@ const (
 	bitAny
 	bitStar
 	bitRead
-	bitGoOn
+	bitContinue
 	ruleBits = iota
 )
 
@@ -292,7 +292,7 @@ func Decode(b []byte) (Set, error) {
 			r.Fail("unknown filter flags")
 		}
 		s[i] = Rule{
-			Off: bits&bitOff != 0, Any: bits&bitAny != 0, Star: bits&bitStar != 0, Read: bits&bitRead != 0, GoOn: bits&bitGoOn != 0,
+			Off: bits&bitOff != 0, Any: bits&bitAny != 0, Star: bits&bitStar != 0, Read: bits&bitRead != 0, GoOn: bits&bitContinue != 0,
 			Folder: r.String(),
 		}
 		conditions := r.Count(2)

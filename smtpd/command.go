@@ -109,7 +109,7 @@ func (s *session) hello(arg string) (string, *smtp.SMTPError) {
 		return "", replyWrongListener
 	}
 	name, ok := parseHello(arg)
-	if !ok && (arg == "" || !s.c.kind.submits()) {
+	if !ok && (arg == "" || !s.c.kind.isSubmission()) {
 		return "", replyBadHello
 	}
 	if !ok { // desktop computers often have invalid host names, which users cannot fix
@@ -132,11 +132,11 @@ func (s *session) mail(arg string) (forward string, reply *smtp.SMTPError) {
 		return "", nil
 	case s.tx != nil && s.tx != s.c.deferred: // some clients send no RSET after a deferred DATA
 		return "", replyNested
-	case s.c.kind.submits() && s.user == nil:
+	case s.c.kind.isSubmission() && s.user == nil:
 		return "", replyAuthFirst
 	}
 	s.tx, s.c.deferredChunks = nil, nil
-	m, bad := parseMail(arg, s.c.srv.cfg.MaxMessageBytes, s.c.kind.submits())
+	m, bad := parseMail(arg, s.c.srv.cfg.MaxMessageBytes, s.c.kind.isSubmission())
 	if bad == replyNeedUTF8 && s.c.kind == LMTP { // Postfix relays UTF-8 addresses that it accepted without SMTPUTF8
 		m.utf8, bad = true, nil
 	}
@@ -153,7 +153,7 @@ func (s *session) rcpt(arg string) (string, *smtp.SMTPError) {
 	if s.tx == nil {
 		return "", replyMailFirst
 	}
-	r, reply := parseRcpt(arg, s.tx.utf8 || s.c.kind == LMTP, s.c.kind.submits())
+	r, reply := parseRcpt(arg, s.tx.utf8 || s.c.kind == LMTP, s.c.kind.isSubmission())
 	switch {
 	case reply != nil:
 	case len(s.tx.rcptNames) >= s.c.srv.cfg.MaxRecipients:
@@ -318,7 +318,7 @@ func (s *session) auth(arg string) (string, *smtp.SMTPError) {
 	s.c.nonMailCommands++
 	mech, initial, hasInitial := strings.Cut(arg, " ")
 	switch {
-	case !s.c.kind.submits():
+	case !s.c.kind.isSubmission():
 		return "", replyNoAuthHere
 	case s.helo == "":
 		return "", replyHelloFirst

@@ -231,7 +231,7 @@ func (c *conn) readLine() (line string, ok bool) {
 		return "", false // conn.receive has handled the error
 	}
 	ended := bytes.HasSuffix(b, []byte("\r\n"))
-	if c.kind.submits() && isHello(b) {
+	if c.kind.isSubmission() && isHello(b) {
 		b = bytes.ToValidUTF8(b, []byte("?"))
 	}
 	switch limit := c.lineLimit(b); {
@@ -468,7 +468,7 @@ func (c *conn) writeExtensions() {
 	if c.offersTLS() {
 		_, _ = c.out.WriteString("250-STARTTLS\r\n")
 	}
-	if c.kind.submits() && c.srv.svc.Delivery.Holds() {
+	if c.kind.isSubmission() && c.srv.svc.Delivery.Holds() {
 		_, _ = c.out.WriteString(futureReleaseLine(c.srv.cfg.Now()))
 	}
 }
@@ -522,7 +522,7 @@ func (c *conn) drain() { _ = c.raw.SetReadDeadline(time.Unix(1, 0)) }
 
 // recheck makes the conn check its user's access again, even if it is waiting for input.
 func (c *conn) recheck() {
-	if c.kind.submits() {
+	if c.kind.isSubmission() {
 		c.needsRecheck.Store(true)
 		c.drain()
 	}

@@ -296,7 +296,7 @@ func TestTogetherOrApart(t *testing.T) {
 	for kind, apart := range map[Kind]int{MX: 0, LMTP: 1, Submission: 0, Submissions: 0} {
 		r := newRig(t)
 		ready := r.ready
-		if kind.submits() {
+		if kind.isSubmission() {
 			ready = r.loggedIn
 		}
 		c := ready(kind)

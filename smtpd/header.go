@@ -73,11 +73,11 @@ func (s *session) protocol() string {
 	return p
 }
 
-// headless reports whether a message has no header, given its first bytes. That is the case if its
+// lacksHeader reports whether a message has no header, given its first bytes. That is the case if its
 // first line is neither a field nor empty. The fields that we add must then be followed by a blank
 // line, or mail clients would treat the text as part of the header and hide it. An mbox "From
 // sender date" line is ignored if a field follows it.
-func headless(start []byte) bool {
+func lacksHeader(start []byte) bool {
 	line, rest, _ := bytes.Cut(start, []byte("\r\n"))
 	if len(line) == 0 || isField(line) {
 		return false

@@ -18,15 +18,15 @@ type originators struct {
 	from, sender []covey.Address
 	resentFrom   []covey.Address // from the topmost Resent-From, which is the latest (RFC 5322 section 3.6.6)
 
-	// delegable is true if Sender and Resent-From are well formed, so all clients will parse them
+	// allowsForeignFrom is true if Sender and Resent-From are well formed, so all clients will parse them
 	// as we do. Only then can they authorize a From address that is not the user's.
-	delegable bool
+	allowsForeignFrom bool
 }
 
 // parseOriginators extracts the originator addresses. It rejects a From or Sender that cannot be
 // parsed, because a mail client might display it as somebody else's address.
 func parseOriginators(fields []field) (originators, error) {
-	o := originators{delegable: true}
+	o := originators{allowsForeignFrom: true}
 	resent := false
 	for _, f := range fields {
 		switch {
@@ -42,11 +42,11 @@ func parseOriginators(fields []field) (originators, error) {
 				return o, replyBadFrom
 			}
 			o.sender = append(o.sender, list...)
-			o.delegable = o.delegable && isField(f.raw)
+			o.allowsForeignFrom = o.allowsForeignFrom && isField(f.raw)
 		case f.name == "resent-from" && !resent:
 			list, err := parseFrom(f.value())
 			o.resentFrom, resent = list, true
-			o.delegable = o.delegable && isField(f.raw) && err == nil
+			o.allowsForeignFrom = o.allowsForeignFrom && isField(f.raw) && err == nil
 		}
 	}
 	return o, nil
@@ -77,7 +77,7 @@ func (s *session) checkOriginators(o originators) error {
 		return replyResenderNotOwned
 	case slices.ContainsFunc(sender.foreign, forged), slices.ContainsFunc(from.foreign, forged):
 		return replyFromNotOwned
-	case o.delegable && (resent.allOwn() || sender.allOwn()):
+	case o.allowsForeignFrom && (resent.allOwn() || sender.allOwn()):
 	case len(from.foreign) > 0, len(sender.foreign) > 0:
 		return replyFromNotOwned
 	}

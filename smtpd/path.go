@@ -126,7 +126,7 @@ func isKeyword(s string) bool {
 
 // parseMail parses the argument of MAIL. On a submission listener, it also accepts the DSN and
 // FUTURERELEASE parameters, and AUTH=, whose value is ignored (RFC 4954 section 5).
-func parseMail(arg string, limit int64, submits bool) (mailArgs, *smtp.SMTPError) {
+func parseMail(arg string, limit int64, isSubmission bool) (mailArgs, *smtp.SMTPError) {
 	var m mailArgs
 	path, params, ok := cutPath(arg, "FROM:")
 	if !ok {
@@ -157,12 +157,12 @@ func parseMail(arg string, limit int64, submits bool) (mailArgs, *smtp.SMTPError
 			}
 		case key == "SMTPUTF8" && !hasValue:
 			m.utf8 = true
-		case key == "AUTH" && hasValue && submits:
-		case (key == "RET" || key == "ENVID") && submits:
+		case key == "AUTH" && hasValue && isSubmission:
+		case (key == "RET" || key == "ENVID") && isSubmission:
 			return m.dsn.parseParam(key, value)
-		case (key == "HOLDFOR" || key == "HOLDUNTIL") && submits:
+		case (key == "HOLDFOR" || key == "HOLDUNTIL") && isSubmission:
 			return m.hold.parseParam(key, value)
-		case key == "SIZE" || key == "BODY" || key == "SMTPUTF8" || key == "AUTH" && submits:
+		case key == "SIZE" || key == "BODY" || key == "SMTPUTF8" || key == "AUTH" && isSubmission:
 			return replyBadParam
 		default:
 			return replyUnknownParam

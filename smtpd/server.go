@@ -119,7 +119,7 @@ func (s *Server) open(k Kind, l net.Listener) (*endpoint, error) {
 	e.smtp.MaxLineLength = 0        // conn enforces the limit; go-smtp would also apply it to message data
 	e.smtp.AllowInsecureAuth = true // session.mayAuth decides, because go-smtp cannot see TLS
 	e.smtp.EnableSMTPUTF8 = true
-	e.smtp.EnableDSN = k.submits()
+	e.smtp.EnableDSN = k.isSubmission()
 	e.smtp.ErrorLog = errorLog{s.log}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,7 +140,7 @@ func (s *Server) checkListener(k Kind, a net.Addr) error {
 		return covey.Errorf(covey.Invalid, "serve lmtp on %s: port 25 is for SMTP (RFC 2033 section 5)", a)
 	case k == Submissions && s.cfg.TLS == nil:
 		return covey.Errorf(covey.Invalid, "serve %s: no TLS certificate", k)
-	case k.submits() && (s.svc.Directory == nil || s.svc.Logon == nil):
+	case k.isSubmission() && (s.svc.Directory == nil || s.svc.Logon == nil):
 		return covey.Errorf(covey.Invalid, "serve %s: Services.Directory and Services.Logon are required", k)
 	}
 	return nil

@@ -71,7 +71,7 @@ func (s *session) logError(err error) {
 
 // mayAuth reports whether the connection is secure enough for credentials.
 func (s *session) mayAuth() bool {
-	return s.c.kind.submits() && (s.c.secure || s.c.srv.cfg.ClearText.Allows(s.c.raw.RemoteAddr()))
+	return s.c.kind.isSubmission() && (s.c.secure || s.c.srv.cfg.ClearText.Allows(s.c.raw.RemoteAddr()))
 }
 
 func (s *session) logonConn() logon.Conn {

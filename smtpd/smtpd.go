@@ -65,8 +65,8 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// submits reports whether k is a submission listener.
-func (k Kind) submits() bool { return k == Submission || k == Submissions }
+// isSubmission reports whether k is a submission listener.
+func (k Kind) isSubmission() bool { return k == Submission || k == Submissions }
 
 // Delivery accepts messages. It is implemented by *delivery.Service.
 type Delivery interface {

@@ -11,10 +11,10 @@ import (
 
 // A submittedHeader is the start of a submitted message after it has been checked and corrected.
 type submittedHeader struct {
-	added    []byte // fields to prepend
-	start    []byte // the bytes read so far, without the removed fields
-	addedID  bool   // the prepended fields include a Message-ID
-	headless bool   // the message has no header of its own
+	added       []byte // fields to prepend
+	start       []byte // the bytes read so far, without the removed fields
+	addedID     bool   // the prepended fields include a Message-ID
+	lacksHeader bool   // the message has no header of its own
 }
 
 // headerCopies is the memory needed for a submitted header, as a multiple of its size: two for the
@@ -43,27 +43,27 @@ func (m *headerMeter) Read(p []byte) (int, error) {
 // Bcc is removed before the message is stored, so it cannot leak into a local recipient's copy or a
 // bounce (RFC 5322 section 3.6.3).
 func (s *session) fixHeader(raw []byte) (submittedHeader, error) {
-	if joined := unfoldNames(raw); !headless(bytes.TrimPrefix(joined, []byte("\ufeff"))) {
+	if joined := unfoldNames(raw); !lacksHeader(bytes.TrimPrefix(joined, []byte("\ufeff"))) {
 		raw = joined
 	}
 	// Scripts that send a file may include its byte order mark, which would turn the header into text.
-	if rest, ok := bytes.CutPrefix(raw, []byte("\ufeff")); ok && !headless(rest) {
+	if rest, ok := bytes.CutPrefix(raw, []byte("\ufeff")); ok && !lacksHeader(rest) {
 		raw = rest
 	}
 	fields, body := splitHeader(raw)
-	m := submittedHeader{start: raw, headless: headless(raw)}
+	m := submittedHeader{start: raw, lacksHeader: lacksHeader(raw)}
 	o, err := parseOriginators(fields)
 	if err != nil {
 		return m, err
 	}
-	if m.headless { // anything that looks like a field will be shown as body text
-		o.delegable = false
+	if m.lacksHeader { // anything that looks like a field will be shown as body text
+		o.allowsForeignFrom = false
 	}
 	if err := s.checkOriginators(o); err != nil {
 		return m, err
 	}
 	kept := make(map[string]bool)
-	if !m.headless {
+	if !m.lacksHeader {
 		m.start = make([]byte, 0, len(raw))
 		for _, f := range fields {
 			if keepField(f, kept) {

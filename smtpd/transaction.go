@@ -250,7 +250,7 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 			return delivery.Receipt{}, err
 		}
 		header, data = append(header, m.added...), io.MultiReader(bytes.NewReader(m.start), data)
-		addedID, textOnly = m.addedID, m.headless
+		addedID, textOnly = m.addedID, m.lacksHeader
 	} else {
 		p := s.c.srv.headers.Get().(*peekReader)
 		defer s.c.srv.release(p)
@@ -267,7 +267,7 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 		if s.tx.spoofed {
 			header = append(s.spoofedField(), header...)
 		}
-		textOnly, data = headless(raw), p
+		textOnly, data = lacksHeader(raw), p
 	}
 	if textOnly { // the blank line goes in our header, because a hash of the client's data identifies resends
 		header = append(header, "\r\n"...)

@@ -76,8 +76,8 @@ func (v listHandler) applyAction() error {
 			n.Text += " Scheduled sending was canceled."
 		}
 	}
-	if !s.since.IsZero() { // the search timed out; show a new search for the messages that it did not reach
-		day := s.since.In(v.renderer().zone).AddDate(0, 0, 1).Format(time.DateOnly)
+	if !s.searchedBackTo.IsZero() { // the search timed out; show a new search for the messages that it did not reach
+		day := s.searchedBackTo.In(v.renderer().zone).AddDate(0, 0, 1).Format(time.DateOnly)
 		n.Text = strings.TrimSpace(n.Text + " The search timed out before reaching the older messages shown below.")
 		next = href("/search", "q", "before:"+day+" "+form.Get("q"))
 	}

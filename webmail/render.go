@@ -96,7 +96,7 @@ func newRenderer(zone *time.Location, now func() time.Time) (*renderer, error) {
 	base, err := template.New("").Funcs(template.FuncMap{
 		"asset": func(name string) string { return assetPath + name + "?" + hashes[name] },
 		"icon":  icon, "when": rd.shortTime, "date": rd.longTime, "size": formatSize, "newID": submission.NewID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-		"selection": selectionText, "part": partText,
+		"selection": selectionText, "part": folderUIDsText,
 	}).ParseFS(pages, "pages/base.html", "pages/fresh.html", "pages/icons.html")
 	if err != nil {
 		return nil, fmt.Errorf("parse shared templates: %w", err)

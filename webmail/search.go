@@ -191,7 +191,7 @@ func scopeText(views []*mailbox.View) string {
 	var parts []string
 	for _, view := range views {
 		if last := view.LastUID(); last > 0 {
-			parts = append(parts, partText(uint64(view.Mailbox().ID), []storage.UIDRange{{First: 1, Last: last}}))
+			parts = append(parts, folderUIDsText(uint64(view.Mailbox().ID), []storage.UIDRange{{First: 1, Last: last}}))
 		}
 	}
 	return strings.Join(parts, " ")

@@ -191,13 +191,13 @@ func TestSearchMe(t *testing.T) {
 
 func TestParts(t *testing.T) {
 	uids := []storage.UIDRange{{First: 3, Last: 3}, {First: 5, Last: 9}}
-	text := partText(12, uids)
-	id, back, err := parsePart(text)
+	text := folderUIDsText(12, uids)
+	id, back, err := parseFolderUIDs(text)
 	if id != 12 || !slices.Equal(back, uids) || err != nil || text != "12:3,5-9" {
 		t.Errorf("%q came back as %d %v, error %v", text, id, back, err)
 	}
 	for _, bad := range []string{"", "12", "12:", ":3", "0:3", "-1:3", "x:3", "12:3:4", "12:0"} {
-		if _, _, err := parsePart(bad); covey.KindOf(orNil(err)) != covey.Invalid {
+		if _, _, err := parseFolderUIDs(bad); covey.KindOf(orNil(err)) != covey.Invalid {
 			t.Errorf("%q: error %v", bad, err)
 		}
 	}
@@ -206,11 +206,11 @@ func TestParts(t *testing.T) {
 func FuzzPart(f *testing.F) {
 	f.Add("12:3,5-9")
 	f.Fuzz(func(t *testing.T, s string) {
-		id, uids, err := parsePart(s)
+		id, uids, err := parseFolderUIDs(s)
 		if err != nil {
 			return
 		}
-		again, back, err := parsePart(partText(uint64(id), uids))
+		again, back, err := parseFolderUIDs(folderUIDsText(uint64(id), uids))
 		if again != id || !slices.Equal(back, uids) || err != nil {
 			t.Errorf("%d %v came back as %d %v, error %v", id, uids, again, back, err)
 		}

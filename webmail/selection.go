@@ -31,11 +31,11 @@ type folderSelection struct {
 // A selection is the set of messages that a form acts on: messages from one folder, individual
 // search results, or all results of a search.
 type selection struct {
-	v          *request
-	parts      []folderSelection
-	fromSearch bool
-	since      time.Time // if set, the search timed out and skipped messages older than this
-	closers    []func()
+	v              *request
+	parts          []folderSelection
+	fromSearch     bool
+	searchedBackTo time.Time // if set, the search timed out and skipped messages older than this
+	closers        []func()
 }
 
 func (s *selection) close() {
@@ -96,7 +96,7 @@ func (s *selection) open(folder, box string) (*mailbox.View, error) {
 	return view, nil
 }
 
-// fromResults selects individual search results. Each element of parts is a value from partText.
+// fromResults selects individual search results. Each element of parts is a value from folderUIDsText.
 // For an undo, to[i] is the destination folder for parts[i].
 func (s *selection) fromResults(parts, to []string) error {
 	all, err := s.v.mailboxes()
@@ -105,7 +105,7 @@ func (s *selection) fromResults(parts, to []string) error {
 	}
 	ranges, index := 0, make(map[string]int) // index into s.parts, by source and destination
 	for i, text := range parts {
-		id, uids, err := parsePart(text)
+		id, uids, err := parseFolderUIDs(text)
 		if err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func (s *selection) fromQuery(text, scopeValue string) error {
 	}
 	scope := make(map[covey.MailboxID][]storage.UIDRange)
 	for part := range strings.FieldsSeq(scopeValue) {
-		id, uids, err := parsePart(part)
+		id, uids, err := parseFolderUIDs(part)
 		if err != nil {
 			return err
 		}
@@ -173,7 +173,7 @@ func (s *selection) fromQuery(text, scopeValue string) error {
 		}
 		last := list[n-1]
 		if list = list[n:]; len(list) > 0 && time.Now().After(deadline) {
-			s.since = time.Unix(last.Date, 0)
+			s.searchedBackTo = time.Unix(last.Date, 0)
 			break
 		}
 	}
@@ -226,13 +226,13 @@ func (s *selection) withThreads(view *mailbox.View, uids, threads []storage.UIDR
 	return uidset.Union(uids, expanded), err
 }
 
-// partText encodes a folder ID and UIDs as a form value, such as 12:3,5-9.
-func partText(box uint64, uids []storage.UIDRange) string {
+// folderUIDsText encodes a folder ID and UIDs as a form value, such as 12:3,5-9.
+func folderUIDsText(box uint64, uids []storage.UIDRange) string {
 	return decimal(box) + ":" + rangesText(uids)
 }
 
-// parsePart is the inverse of partText.
-func parsePart(s string) (covey.MailboxID, []storage.UIDRange, error) {
+// parseFolderUIDs is the inverse of folderUIDsText.
+func parseFolderUIDs(s string) (covey.MailboxID, []storage.UIDRange, error) {
 	box, text, _ := strings.Cut(s, ":")
 	id, err := strconv.ParseUint(box, 10, 64)
 	if err != nil || id == 0 {

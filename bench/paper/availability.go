@@ -40,9 +40,9 @@ type Moment struct {
 	Delivered int `json:"delivered"` // messages that reached their mailbox in this second, whenever they were sent
 }
 
-// availability runs a fault test: it sends messages at a constant rate, without retries, and
+// runFaultTest runs a fault test: it sends messages at a constant rate, without retries, and
 // injects a fault into the last node partway through.
-func (l *lab) availability(ctx context.Context, c *cluster, run *Run) error {
+func (l *lab) runFaultTest(ctx context.Context, c *cluster, run *Run) error {
 	owners, err := c.owners(ctx)
 	if err != nil {
 		return err

@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// groupRoot is the mount point of the control groups.
-const groupRoot = "/sys/fs/cgroup"
+// cgroupRoot is the mount point of the control groups.
+const cgroupRoot = "/sys/fs/cgroup"
 
-// groupPeriod is the CPU quota period in microseconds. It is short so that a throttled node does
+// cgroupPeriod is the CPU quota period in microseconds. It is short so that a throttled node does
 // not wait long.
-const groupPeriod = 20_000
+const cgroupPeriod = 20_000
 
 // cgroups manages one control group per node, to limit and measure its CPU usage. It supports
 // cgroup v1 and v2.
@@ -27,8 +27,8 @@ type cgroups struct {
 	v2   bool   // the machine uses cgroup v2, not v1
 }
 
-// findGroups detects the cgroup version and checks that groups can be created.
-func findGroups(root, name string) (*cgroups, error) {
+// findCgroups detects the cgroup version and checks that groups can be created.
+func findCgroups(root, name string) (*cgroups, error) {
 	g := &cgroups{root: root, name: name}
 	text, err := os.ReadFile(filepath.Join(root, "cgroup.controllers"))
 	switch {
@@ -107,18 +107,18 @@ func (g *cgroups) add(node string, pid int) error {
 // limit sets the CPU limit of a node. 0 means no limit.
 func (g *cgroups) limit(node string, cpus float64) error {
 	limitDir, _ := g.dirs(node)
-	quota := int(cpus * groupPeriod)
+	quota := int(cpus * cgroupPeriod)
 	if g.v2 {
 		text := "max"
 		if quota > 0 {
 			text = strconv.Itoa(quota)
 		}
-		return os.WriteFile(filepath.Join(limitDir, "cpu.max"), fmt.Appendf(nil, "%s %d", text, groupPeriod), 0o644)
+		return os.WriteFile(filepath.Join(limitDir, "cpu.max"), fmt.Appendf(nil, "%s %d", text, cgroupPeriod), 0o644)
 	}
 	if quota == 0 {
 		quota = -1
 	}
-	return errors.Join(os.WriteFile(filepath.Join(limitDir, "cpu.cfs_period_us"), []byte(strconv.Itoa(groupPeriod)), 0o644),
+	return errors.Join(os.WriteFile(filepath.Join(limitDir, "cpu.cfs_period_us"), []byte(strconv.Itoa(cgroupPeriod)), 0o644),
 		os.WriteFile(filepath.Join(limitDir, "cpu.cfs_quota_us"), []byte(strconv.Itoa(quota)), 0o644))
 }
 

@@ -46,7 +46,7 @@ func TestGroupsOfBothVersions(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			root := t.TempDir()
 			tt.lay(root)
-			g, err := findGroups(root, "x")
+			g, err := findCgroups(root, "x")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -68,7 +68,7 @@ func TestGroupsOfBothVersions(t *testing.T) {
 }
 
 func TestNoGroups(t *testing.T) {
-	if _, err := findGroups(t.TempDir(), "x"); err == nil {
+	if _, err := findCgroups(t.TempDir(), "x"); err == nil {
 		t.Error("groups were found in an empty folder")
 	}
 }

@@ -137,8 +137,8 @@ func (c *cluster) cpuTime() (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// idle measures how many CPUs the nodes use in total while there is no load.
-func (c *cluster) idle(ctx context.Context, d time.Duration) (float64, error) {
+// measureIdleCPU measures how many CPUs the nodes use in total while there is no load.
+func (c *cluster) measureIdleCPU(ctx context.Context, d time.Duration) (float64, error) {
 	before, err := c.cpuTime()
 	if err != nil {
 		return 0, err
@@ -224,13 +224,13 @@ func (c *cluster) owners(ctx context.Context) ([]int, error) {
 	return list, nil
 }
 
-// read counts the messages in all mailboxes and deletes them. This is not part of the load, so the
+// countAndDelete counts the messages in all mailboxes and deletes them. This is not part of the load, so the
 // CPU limits are lifted while it runs.
-func (c *cluster) read(ctx context.Context, t *tally) error {
+func (c *cluster) countAndDelete(ctx context.Context, t *tally) error {
 	if err := c.limit(0); err != nil {
 		return err
 	}
-	if err := c.system.read(ctx, c, t); err != nil {
+	if err := c.system.countAndDelete(ctx, c, t); err != nil {
 		return err
 	}
 	return c.limit(c.lab.CPUs)

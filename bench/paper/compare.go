@@ -55,9 +55,9 @@ func (c *Config) runInLab(ctx context.Context, res *Result) (err error) {
 	if err != nil {
 		return err
 	}
-	setup := labSetup{Data: dir, Binary: c.Binary, Agent: c.Agent, Cache: c.Cache, Groups: filepath.Base(dir), Users: c.Users, Size: c.Size, CPUs: c.CPUs, Outage: c.Outage, Warm: res.Measures, Idle: c.idle()}
+	setup := labSetup{Data: dir, Binary: c.Binary, Agent: c.Agent, Cache: c.Cache, Groups: filepath.Base(dir), Users: c.Users, Size: c.Size, CPUs: c.CPUs, Outage: c.Outage, Warm: res.Measures, Idle: c.idleFraction()}
 	defer func() {
-		g := &cgroups{root: groupRoot, name: setup.Groups}
+		g := &cgroups{root: cgroupRoot, name: setup.Groups}
 		err = errors.Join(err, g.remove(), os.RemoveAll(dir))
 	}()
 	if err := os.Chmod(dir, 0o755); err != nil { // the servers run as other users

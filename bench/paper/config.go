@@ -49,7 +49,7 @@ const (
 	maxNodes = 16
 	maxUsers = 100_000
 	maxRate  = 100_000
-	minCPU   = 0.05 // one millisecond per groupPeriod, the minimum that Linux accepts
+	minCPU   = 0.05 // one millisecond per cgroupPeriod, the minimum that Linux accepts
 	spareCPU = 0.5  // cores reserved for the load generator
 
 	defaultOutage = 20 * time.Second
@@ -115,10 +115,10 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// idle returns how long to measure idle CPU usage before a load, as a fraction of the load's
+// idleFraction returns how long to measure idle CPU usage before a load, as a fraction of the load's
 // duration. A peak search has many loads, so it takes short samples and uses the lowest. A run with
 // one load needs a longer sample: a large cluster can use more CPU on idling than on mail.
-func (c *Config) idle() float64 {
+func (c *Config) idleFraction() float64 {
 	if c.Rate > 0 && c.isLongEnough() {
 		return 0.5
 	}

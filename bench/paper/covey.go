@@ -72,8 +72,8 @@ func coveyEnviron(environ []string, n *nodeSpec, replicas int) []string {
 	return env
 }
 
-// settleCovey creates the accounts and waits until shard leadership is balanced across the nodes.
-func settleCovey(ctx context.Context, c *cluster) error {
+// prepareCovey creates the accounts and waits until shard leadership is balanced across the nodes.
+func prepareCovey(ctx context.Context, c *cluster) error {
 	if _, err := c.covey(ctx, "", "domain", "add", thirdparty.Domain); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func settleCovey(ctx context.Context, c *cluster) error {
 		if err != nil {
 			return err
 		}
-		if problem, err = unsettled(text, len(c.hosts)); err != nil || problem == "" {
+		if problem, err = unbalancedReason(text, len(c.hosts)); err != nil || problem == "" {
 			return err
 		}
 		sleep(timeoutCtx, 100*time.Millisecond)
@@ -111,9 +111,9 @@ func (c *cluster) covey(ctx context.Context, in string, args ...string) ([]byte,
 	return out, err
 }
 
-// unsettled parses the output of covey status and describes why the cluster is not yet balanced, or
+// unbalancedReason parses the output of covey status and describes why the cluster is not yet balanced, or
 // returns "" if it is.
-func unsettled(status []byte, nodes int) (string, error) {
+func unbalancedReason(status []byte, nodes int) (string, error) {
 	var s struct {
 		Shards []struct {
 			ID       int        `json:"id"`
@@ -184,8 +184,8 @@ func parseOwners(list []byte, users, nodes int) ([]int, error) {
 // readers is the number of mailboxes that are read concurrently.
 const readers = 16
 
-// readCovey counts and deletes the messages in the mailboxes via POP3.
-func readCovey(ctx context.Context, c *cluster, t *tally) error {
+// drainCovey counts and deletes the messages in the mailboxes via POP3.
+func drainCovey(ctx context.Context, c *cluster, t *tally) error {
 	users := make(chan int)
 	errs := make(chan error, readers)
 	ctx, cancel := context.WithCancel(ctx)
@@ -194,7 +194,7 @@ func readCovey(ctx context.Context, c *cluster, t *tally) error {
 	for range readers {
 		wg.Go(func() {
 			for user := range users {
-				if err := readMaildrop(ctx, net.JoinHostPort(c.hosts[user%len(c.hosts)].ip, "995"), user, t); err != nil {
+				if err := drainMaildrop(ctx, net.JoinHostPort(c.hosts[user%len(c.hosts)].ip, "995"), user, t); err != nil {
 					errs <- fmt.Errorf("%s: %w", userAddress(user), err)
 					cancel()
 					return
@@ -225,20 +225,20 @@ func readCovey(ctx context.Context, c *cluster, t *tally) error {
 // errTemporary marks a login that failed temporarily, typically just after an overload.
 var errTemporary = errors.New("[SYS/TEMP]") // RFC 3206
 
-// readMaildrop calls readPOP3 and retries after temporary login failures.
-func readMaildrop(ctx context.Context, addr string, user int, t *tally) error {
+// drainMaildrop calls drainPOP3 and retries after temporary login failures.
+func drainMaildrop(ctx context.Context, addr string, user int, t *tally) error {
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
 	defer cancel()
 	for {
-		err := readPOP3(ctx, addr, user, t)
+		err := drainPOP3(ctx, addr, user, t)
 		if !errors.Is(err, errTemporary) || !sleep(ctx, time.Second) {
 			return err
 		}
 	}
 }
 
-// readPOP3 reads the headers of a user's messages and deletes them.
-func readPOP3(ctx context.Context, addr string, user int, t *tally) error {
+// drainPOP3 reads the headers of a user's messages and deletes them.
+func drainPOP3(ctx context.Context, addr string, user int, t *tally) error {
 	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}} // the node's certificate is self-signed
 	raw, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {

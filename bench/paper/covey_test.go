@@ -12,7 +12,7 @@ func TestUnsettled(t *testing.T) {
 		`{"shards":[{"id":0,"leader":"a"},{"id":1,"leader":"a","wanted":["a"],"replicas":[{}]},{"id":2,"leader":"b","wanted":["b"],"replicas":[{},{}]}]}`: `shard 2 has leader "b" and 2 of 1 replicas`,
 		`{"shards":[{"id":0,"leader":"a"}]}`: "no shards",
 	} {
-		if got, err := unsettled([]byte(status), 2); err != nil || got != want {
+		if got, err := unbalancedReason([]byte(status), 2); err != nil || got != want {
 			t.Errorf("%s: %q, %v, want %q", status, got, err, want)
 		}
 	}

@@ -71,7 +71,7 @@ func runLab(ctx context.Context, p Process) (err error) {
 	if err := createBridge(); err != nil {
 		return err
 	}
-	if l.groups, err = findGroups(groupRoot, l.Groups); err != nil {
+	if l.groups, err = findCgroups(cgroupRoot, l.Groups); err != nil {
 		return err
 	}
 	server := net.JoinHostPort(labHost, "53")
@@ -130,7 +130,7 @@ func (l *lab) do(ctx context.Context, run *Run) error {
 			return fmt.Errorf("start: %w", err)
 		}
 		l.cluster = c
-		if c.system.database {
+		if c.system.usesSQL {
 			c.programs += ", MariaDB " + l.db.server.Version
 		}
 		if err := l.out.Encode(labReply{Programs: c.programs}); err != nil {
@@ -140,10 +140,10 @@ func (l *lab) do(ctx context.Context, run *Run) error {
 	l.report("%s, %s: %s", run.System, formatNodes(run.Nodes), run.describe())
 	switch {
 	case run.To != "":
-		return l.latency(ctx, l.cluster, run)
+		return l.runLatencyTest(ctx, l.cluster, run)
 	case run.Fault != "":
 		defer l.stopCluster() // the cluster has lost a node
-		return l.availability(ctx, l.cluster, run)
+		return l.runFaultTest(ctx, l.cluster, run)
 	}
 	return l.load(ctx, l.cluster, run)
 }
@@ -153,7 +153,7 @@ const queuePollInterval = 20 * time.Millisecond
 
 // load runs a constant-rate load and stores the results in run.
 func (l *lab) load(ctx context.Context, c *cluster, run *Run) error {
-	idle, err := c.idle(ctx, time.Duration(l.Idle*run.Seconds*float64(time.Second)))
+	idle, err := c.measureIdleCPU(ctx, time.Duration(l.Idle*run.Seconds*float64(time.Second)))
 	if err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func (l *lab) start(ctx context.Context, s *system, nodes int) (_ *cluster, err 
 	if err := os.Mkdir(c.dir, 0o755); err != nil {
 		return nil, err
 	}
-	if s.database {
+	if s.usesSQL {
 		if l.db == nil {
 			if l.db, err = startDatabase(ctx, filepath.Join(dataPath, "accounts")); err != nil {
 				return nil, err
@@ -238,24 +238,24 @@ func (l *lab) start(ctx context.Context, s *system, nodes int) (_ *cluster, err 
 			return nil, fmt.Errorf("node %d: %w", i+1, err)
 		}
 	}
-	if s.settle != nil {
-		if err := s.settle(ctx, c); err != nil {
+	if s.waitReady != nil {
+		if err := s.waitReady(ctx, c); err != nil {
 			return nil, err
 		}
 	}
 	l.dns.set(c.addrs())
 	if l.Warm {
-		if err := l.warm(ctx, c); err != nil {
+		if err := l.warmUp(ctx, c); err != nil {
 			return nil, err
 		}
 	}
 	return c, c.limit(l.CPUs)
 }
 
-// warm sends some unmeasured messages to every node. It runs before the CPU limits are set, because
+// warmUp sends some unmeasured messages to every node. It runs before the CPU limits are set, because
 // the warm-up would take minutes under a low limit. It times out if the system accepts no mail, as
 // happens when the disk is full.
-func (l *lab) warm(ctx context.Context, c *cluster) error {
+func (l *lab) warmUp(ctx context.Context, c *cluster) error {
 	const each = 10
 	rate := min(10, 20*l.CPUs) // any faster, and sendmail defers mail until its next queue run
 	ctx, cancel := context.WithTimeout(ctx, messageTimeout)
@@ -267,13 +267,13 @@ func (l *lab) warm(ctx context.Context, c *cluster) error {
 	if _, err := c.waitDelivered(ctx); err != nil {
 		return err
 	}
-	return c.read(ctx, newTally(s.token, s.to))
+	return c.countAndDelete(ctx, newTally(s.token, s.to))
 }
 
 // countMail reads the mailboxes after a load and returns an error unless every message was
 // delivered exactly once.
 func countMail(ctx context.Context, c *cluster, t *tally, run *Run) error {
-	if err := c.read(ctx, t); err != nil {
+	if err := c.countAndDelete(ctx, t); err != nil {
 		return fmt.Errorf("read the mailboxes: %w", err)
 	}
 	err := t.err()

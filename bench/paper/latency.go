@@ -35,10 +35,10 @@ type Sections struct {
 	Whole    float64 `json:"whole_ms"`
 }
 
-// latency sends one message at a time to the first node. It lifts the CPU limits, because waiting
+// runLatencyTest sends one message at a time to the first node. It lifts the CPU limits, because waiting
 // for the next quota period would otherwise dominate the measurement. This is fair, since a single
 // message cannot saturate a CPU.
-func (l *lab) latency(ctx context.Context, c *cluster, run *Run) error {
+func (l *lab) runLatencyTest(ctx context.Context, c *cluster, run *Run) error {
 	user, err := c.userAt(ctx, run.To)
 	if err != nil {
 		return err

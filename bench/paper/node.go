@@ -51,7 +51,7 @@ func runNode(ctx context.Context, p Process) error {
 	if err != nil {
 		return err
 	}
-	if s.accounts {
+	if s.needsUnixUsers {
 		passwd = append(passwd, unixAccounts(n.Users)...)
 	}
 	if err := errors.Join(os.Mkdir(n.path(agent.Waiting), 0o777), os.Chmod(n.path(agent.Waiting), 0o777), overrideFile("/proc/loadavg", loadAverage{}.text(0, 1), n.Dir),

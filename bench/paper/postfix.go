@@ -56,8 +56,8 @@ func startPostfixDovecot(ctx context.Context, n *nodeSpec) (string, error) {
 	return "Postfix " + postfix.Version + ", Dovecot " + dovecot.Version, nil
 }
 
-// readMaildirs counts and deletes the messages in Dovecot's mailboxes.
-func readMaildirs(_ context.Context, c *cluster, t *tally) error {
+// drainMaildirs counts and deletes the messages in Dovecot's mailboxes.
+func drainMaildirs(_ context.Context, c *cluster, t *tally) error {
 	for _, h := range c.hosts {
 		list, err := filepath.Glob(filepath.Join(h.dir, "dovecot/mail/*/Maildir/new/*"))
 		if err != nil {

@@ -67,7 +67,7 @@ func missingTools(ctx context.Context) (missing []string) {
 	} else if len(missing) == 0 {
 		missing = append(missing, missingNetwork(ctx)...)
 	}
-	if _, err := findGroups(groupRoot, fmt.Sprint("covey-paper-probe-", os.Getpid())); err != nil {
+	if _, err := findCgroups(cgroupRoot, fmt.Sprint("covey-paper-probe-", os.Getpid())); err != nil {
 		missing = append(missing, err.Error())
 	}
 	if thirdparty.Executable("/usr/bin/dpkg") {
@@ -80,7 +80,7 @@ func missingTools(ctx context.Context) (missing []string) {
 func (c *Config) missingAgent() []string {
 	program := cmp.Or(c.Agent, c.Binary)
 	st, err := os.Stat(program)
-	if err == nil && st.Mode()&0o001 != 0 || !slices.ContainsFunc(c.Systems, func(name string) bool { return systemOf(name).accounts }) {
+	if err == nil && st.Mode()&0o001 != 0 || !slices.ContainsFunc(c.Systems, func(name string) bool { return systemOf(name).needsUnixUsers }) {
 		return nil
 	}
 	return []string{"a local agent that every user can execute: chmod 755 " + program}

@@ -17,47 +17,47 @@ import (
 
 // A system is one of the mail systems being compared.
 type system struct {
-	name     string // used on the command line and in results
-	title    string // display name
-	minNodes int    // smallest meaningful cluster size
-	database bool   // mail accounts are stored in an SQL database
-	accounts bool   // the MTA requires a Unix account for each mail user
+	name           string // used on the command line and in results
+	title          string // display name
+	minNodes       int    // smallest meaningful cluster size
+	usesSQL        bool   // mail accounts are stored in an SQL database
+	needsUnixUsers bool   // the MTA requires a Unix account for each mail user
 
-	fetch  func(ctx context.Context, cache string) error          // downloads prerequisites or explains how to get them; runs first, on the host's network
-	start  func(ctx context.Context, n *nodeSpec) (string, error) // runs inside a node; starts its servers and returns their versions
-	settle func(ctx context.Context, c *cluster) error            // optional; waits until the system is ready; runs in the coordinating process after all nodes have started
-	queues []string                                               // the MTA's queue directories, relative to the node's directory
-	owners func(ctx context.Context, c *cluster) ([]int, error)   // returns the node that holds each user's mailbox; if nil, nodeOf is used
-	read   func(ctx context.Context, c *cluster, t *tally) error  // counts the messages in the mailboxes and deletes them
+	fetch          func(ctx context.Context, cache string) error          // downloads prerequisites or explains how to get them; runs first, on the host's network
+	start          func(ctx context.Context, n *nodeSpec) (string, error) // runs inside a node; starts its servers and returns their versions
+	waitReady      func(ctx context.Context, c *cluster) error            // optional; waits until the system is ready; runs in the coordinating process after all nodes have started
+	queues         []string                                               // the MTA's queue directories, relative to the node's directory
+	owners         func(ctx context.Context, c *cluster) ([]int, error)   // returns the node that holds each user's mailbox; if nil, nodeOf is used
+	countAndDelete func(ctx context.Context, c *cluster, t *tally) error  // counts the messages in the mailboxes and deletes them
 }
 
 var systems = []system{
 	{
-		name: "earthlink", title: "EarthLink: sendmail, NFS", database: true,
-		fetch: fetchAll(fetchSendmail, fetchDatabase), start: startEarthLink, queues: sendmailQueues, read: readMboxes,
+		name: "earthlink", title: "EarthLink: sendmail, NFS", usesSQL: true,
+		fetch: fetchAll(fetchSendmail, fetchDatabase), start: startEarthLink, queues: sendmailQueues, countAndDelete: drainMboxes,
 	},
 	{
-		name: "version1-sendmail", title: "version 1, sendmail", database: true,
-		fetch: fetchAll(fetchSendmail, fetchDatabase), start: startSendmailModule(1), queues: sendmailQueues, read: readMboxes,
+		name: "version1-sendmail", title: "version 1, sendmail", usesSQL: true,
+		fetch: fetchAll(fetchSendmail, fetchDatabase), start: startSendmailModule(1), queues: sendmailQueues, countAndDelete: drainMboxes,
 	},
 	{
-		name: "version2-sendmail", title: "version 2, sendmail", database: true,
-		fetch: fetchAll(fetchSendmail, fetchDatabase), start: startSendmailModule(2), queues: sendmailQueues, read: readMboxes,
+		name: "version2-sendmail", title: "version 2, sendmail", usesSQL: true,
+		fetch: fetchAll(fetchSendmail, fetchDatabase), start: startSendmailModule(2), queues: sendmailQueues, countAndDelete: drainMboxes,
 	},
 	{
-		name: "version2-postfix", title: "version 2, Postfix, agent", database: true, accounts: true,
-		fetch: fetchAll(thirdparty.FetchPostfix, fetchDatabase), start: startPostfixModule, queues: postfixQueues, read: readMboxes,
+		name: "version2-postfix", title: "version 2, Postfix, agent", usesSQL: true, needsUnixUsers: true,
+		fetch: fetchAll(thirdparty.FetchPostfix, fetchDatabase), start: startPostfixModule, queues: postfixQueues, countAndDelete: drainMboxes,
 	},
 	{
-		name: "version2-query", title: "version 2, Postfix, location query", database: true,
-		fetch: fetchAll(thirdparty.FetchPostfix, fetchDatabase), start: startPostfixQuery, queues: postfixQueues, read: readMboxes,
+		name: "version2-query", title: "version 2, Postfix, location query", usesSQL: true,
+		fetch: fetchAll(thirdparty.FetchPostfix, fetchDatabase), start: startPostfixQuery, queues: postfixQueues, countAndDelete: drainMboxes,
 	},
 	{
 		name: "postfix-dovecot", title: "Postfix into Dovecot, users assigned manually",
-		fetch: fetchAll(thirdparty.FetchPostfix, fetchDovecot), start: startPostfixDovecot, queues: postfixQueues, read: readMaildirs,
+		fetch: fetchAll(thirdparty.FetchPostfix, requireDovecot), start: startPostfixDovecot, queues: postfixQueues, countAndDelete: drainMaildirs,
 	},
-	{name: "covey", title: "Covey", fetch: fetchAll(), start: startCovey(1), settle: settleCovey, owners: coveyOwners, read: readCovey},
-	{name: "covey-3", title: "Covey, three replicas", minNodes: 3, fetch: fetchAll(), start: startCovey(3), settle: settleCovey, owners: coveyOwners, read: readCovey},
+	{name: "covey", title: "Covey", fetch: fetchAll(), start: startCovey(1), waitReady: prepareCovey, owners: coveyOwners, countAndDelete: drainCovey},
+	{name: "covey-3", title: "Covey, three replicas", minNodes: 3, fetch: fetchAll(), start: startCovey(3), waitReady: prepareCovey, owners: coveyOwners, countAndDelete: drainCovey},
 }
 
 // Systems returns the names of all systems in the order in which they are measured.
@@ -89,7 +89,7 @@ func fetchAll(fetch ...func(ctx context.Context, cache string) error) func(ctx c
 	}
 }
 
-func fetchDovecot(context.Context, string) error { return thirdparty.DovecotMissing() }
+func requireDovecot(context.Context, string) error { return thirdparty.DovecotMissing() }
 
 func fetchSendmail(ctx context.Context, cache string) error {
 	_, err := thirdparty.FetchSendmail(ctx, cache)
@@ -199,8 +199,8 @@ func startSendmailModule(version int) func(context.Context, *nodeSpec) (string, 
 	}
 }
 
-// readMboxes counts and deletes the messages in the nodes' mbox files.
-func readMboxes(_ context.Context, c *cluster, t *tally) error {
+// drainMboxes counts and deletes the messages in the nodes' mbox files.
+func drainMboxes(_ context.Context, c *cluster, t *tally) error {
 	for _, h := range c.hosts {
 		list, err := filepath.Glob(filepath.Join(h.dir, "home/*/*/*/mbox"))
 		if err != nil {

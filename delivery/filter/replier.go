@@ -233,21 +233,21 @@ func (p *Replier) reply(ctx context.Context, id covey.ShardID, r storage.Reader,
 	}
 	// The hash is unique to this reply and the same on every node.
 	hash := sha256.Sum256(fmt.Appendf(nil, "vacation reply %d %d %d", id, pending.Account, pending.Version))
-	answer := delivery.Answer{Account: account, To: msg.Sender}
-	copy(answer.Hash[:], hash[:])
-	answer.Text = vacation.Compose(msg, rules.Reply{
+	autoReply := delivery.Answer{Account: account, To: msg.Sender}
+	copy(autoReply.Hash[:], hash[:])
+	autoReply.Text = vacation.Compose(msg, rules.Reply{
 		From: to, Name: p.name(pending.Account), ID: hex.EncodeToString(hash[16:]) + "@" + p.cfg.Hostname, Date: p.cfg.Now(),
 	})
-	answer.UTF8 = !charset.IsASCII(to.String() + msg.Sender.String())
-	return true, p.send(ctx, answer, id, dest)
+	autoReply.UTF8 = !charset.IsASCII(to.String() + msg.Sender.String())
+	return true, p.send(ctx, autoReply, id, dest)
 }
 
 // send sends a reply to shard dest. If that shard is unreachable and is not the user's own, all
 // replies to it are postponed for retryDelay.
-func (p *Replier) send(ctx context.Context, answer delivery.Answer, id, dest covey.ShardID) error {
+func (p *Replier) send(ctx context.Context, autoReply delivery.Answer, id, dest covey.ShardID) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	err := p.cfg.Send(ctx, answer)
+	err := p.cfg.Send(ctx, autoReply)
 	if err == nil || !retryable(err) || dest == id {
 		return err
 	}

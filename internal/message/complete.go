@@ -90,7 +90,7 @@ func reparse(src Source, size int64, parse func(io.Reader) (*Summary, error)) (*
 		return nil, err
 	}
 	start := int64(src.Prefix)
-	return parse(exactly(r, span{start, start + size}))
+	return parse(spanReader(r, span{start, start + size}))
 }
 
 // AppendCompleteEnvelope appends the IMAP ENVELOPE of an encoded Summary to b; see

@@ -18,7 +18,7 @@ func (p *parser) contentType(n *node, value []byte) {
 		return
 	}
 	if n.part.Media = p.known(media, mediaTypes[:]); n.part.Media == "" {
-		n.part.Media = opaque
+		n.part.Media = octetStream
 	}
 	params := p.params(l)
 	if b := strings.TrimRight(param(params, "boundary"), " \t"); len(b) <= maxBoundary {

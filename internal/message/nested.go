@@ -95,7 +95,7 @@ func (s *Summary) encodedMessageOn(path []int, ofMessage bool) (*Part, []int) {
 // is the offset of the outer message in r.
 func (p *Part) inner(r io.ReaderAt, prefix int64, parse func(io.Reader) (*Summary, error)) (*Summary, io.ReaderAt, error) {
 	d := &decodedReader{open: func() io.Reader {
-		decoded, _ := NewTransferReader(exactly(r, span{prefix + p.BodyOffset(), prefix + p.end()}), p.Encoding)
+		decoded, _ := NewTransferReader(spanReader(r, span{prefix + p.BodyOffset(), prefix + p.end()}), p.Encoding)
 		return decoded
 	}}
 	s, err := parse(d.open())

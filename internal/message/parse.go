@@ -45,12 +45,12 @@ func (r *Parser) Parse(src io.Reader) (*Summary, error) {
 
 // A parser processes a message line by line.
 type parser struct {
-	summary *Summary
-	open    []node // unfinished parts, outermost first
-	live    int    // number of open multiparts whose boundary is being matched
-	field   field
-	lex     lexer // lex and scan parse the current field; kept here to reuse their buffers
-	scan    addressScanner
+	summary          *Summary
+	open             []node // unfinished parts, outermost first
+	activeBoundaries int    // number of open multiparts whose boundary is being matched
+	field            field
+	lex              lexer // lex and scan parse the current field; kept here to reuse their buffers
+	scan             addressScanner
 
 	off int64 // offset of the current line or fragment
 	eol int64 // length of the line ending before off; 0 at the start and inside a line
@@ -153,7 +153,7 @@ func (p *parser) skim(b []byte) int {
 		return 0
 	}
 	end := bytes.LastIndexByte(b, '\n') + 1
-	if p.live > 0 {
+	if p.activeBoundaries > 0 {
 		if bytes.HasPrefix(b, []byte("--")) {
 			return 0
 		}
@@ -198,7 +198,7 @@ func (p *parser) line(b []byte, whole bool) {
 	p.inspect(text, eol)
 	start := p.len == 0
 	switch {
-	case start && whole && p.live > 0 && len(text) > 2 && text[0] == '-' && text[1] == '-' && p.delimiter(text, len(b)):
+	case start && whole && p.activeBoundaries > 0 && len(text) > 2 && text[0] == '-' && text[1] == '-' && p.delimiter(text, len(b)):
 	case p.top().inHeader:
 		p.headerLine(text, eol, start)
 	default:

@@ -66,7 +66,7 @@ func TestDepth(t *testing.T) {
 				p = p.Parts[0]
 			}
 		}
-		if p.Media != opaque || p.end() != s.Size {
+		if p.Media != octetStream || p.end() != s.Size {
 			t.Errorf("%s: leaf is %s up to %d of %d", name, p.Media, p.end(), s.Size)
 		}
 	}
@@ -77,7 +77,7 @@ func TestParts(t *testing.T) {
 	msg := hostileSample(t, "1000000 parts")
 	s := mustParse(t, string(msg))
 	last := s.Root.Parts[len(s.Root.Parts)-1]
-	if n := len(s.Root.Parts); n != MaxParts || last.Media != opaque || last.end() != s.Size {
+	if n := len(s.Root.Parts); n != MaxParts || last.Media != octetStream || last.end() != s.Size {
 		t.Errorf("%d parts, last is %s up to %d of %d", n, last.Media, last.end(), s.Size)
 	}
 	if s.Root.Parts[MaxParts-2].Media != "text/plain" {

@@ -329,7 +329,7 @@ func (t *textSearch) text(part *Part) (bool, error) {
 	size := min(part.BodySize, t.left)
 	t.left -= size
 	dec, _ := newTransferDecoder(part.Encoding) // an unknown encoding is searched undecoded
-	r := newTransferReader(exactly(t.r, span{start, start + size}), dec)
+	r := newTransferReader(spanReader(t.r, span{start, start + size}), dec)
 	r = charsetReader(part, r)
 	switch {
 	case part.Media == "text/html":

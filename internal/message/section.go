@@ -43,14 +43,14 @@ func (s *Summary) plainSection(r io.ReaderAt, prefix int, item *imap.FetchItemBo
 		return bytes.NewReader(b[p.start:p.end]), p.end - p.start, nil
 	}
 	w = cutPartial(w, item.Partial)
-	return exactly(r, w), w.end - w.start, nil
+	return spanReader(r, w), w.end - w.start, nil
 }
 
 // WholeBody returns BODY[]<partial> for a message of size bytes, including the prefix. It needs no
 // Summary; otherwise it is like Section.
 func WholeBody(r io.ReaderAt, size int64, partial *imap.SectionPartial) (io.Reader, int64) {
 	w := cutPartial(span{0, size}, partial)
-	return exactly(r, w), w.end - w.start
+	return spanReader(r, w), w.end - w.start
 }
 
 // Has reports whether the message has the section, which may still be empty.
@@ -133,8 +133,8 @@ func cutPartial(w span, p *imap.SectionPartial) span {
 	return span{w.start + off, w.start + off + n}
 }
 
-// exactly returns a reader for the span w of r. Reading fails if r ends before the span does.
-func exactly(r io.ReaderAt, w span) io.Reader {
+// spanReader returns a reader for the span w of r. Reading fails if r ends before the span does.
+func spanReader(r io.ReaderAt, w span) io.Reader {
 	n := w.end - w.start
 	if n <= 0 {
 		return strings.NewReader("")
@@ -198,7 +198,7 @@ func filterHeader(r io.ReaderAt, w span, item *imap.FetchItemBodySection) ([]byt
 // readHeader reads up to maxRead bytes of the header in w.
 func readHeader(r io.ReaderAt, w span) ([]byte, error) {
 	b := make([]byte, min(w.end-w.start, maxRead))
-	if _, err := io.ReadFull(exactly(r, span{w.start, w.start + int64(len(b))}), b); err != nil && len(b) > 0 {
+	if _, err := io.ReadFull(spanReader(r, span{w.start, w.start + int64(len(b))}), b); err != nil && len(b) > 0 {
 		return nil, err
 	}
 	return b, nil
@@ -228,15 +228,15 @@ func (s *Summary) plainBinary(r io.ReaderAt, prefix int, item *imap.FetchItemBin
 	}
 	if dec == nil {
 		w = cutPartial(w, item.Partial)
-		return exactly(r, w), w.end - w.start, nil
+		return spanReader(r, w), w.end - w.start, nil
 	}
-	size, err := io.Copy(io.Discard, newTransferReader(exactly(r, w), dec))
+	size, err := io.Copy(io.Discard, newTransferReader(spanReader(r, w), dec))
 	if err != nil {
 		return nil, 0, err
 	}
 	p := cutPartial(span{0, size}, item.Partial)
 	dec, _ = newTransferDecoder(encoding)
-	decoded := newTransferReader(exactly(r, w), dec)
+	decoded := newTransferReader(spanReader(r, w), dec)
 	if _, err := io.CopyN(io.Discard, decoded, p.start); err != nil {
 		return nil, 0, err
 	}

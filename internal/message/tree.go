@@ -7,7 +7,7 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-const opaque = "application/octet-stream"
+const octetStream = "application/octet-stream"
 
 // A node is a part that is still being parsed.
 type node struct {
@@ -56,10 +56,10 @@ func (p *parser) delimiter(text []byte, size int) bool {
 func (p *parser) setBoundary(i int, b string) {
 	n := &p.open[i]
 	if n.boundary != "" {
-		p.live--
+		p.activeBoundaries--
 	}
 	if n.boundary = b; b != "" {
-		p.live++
+		p.activeBoundaries++
 	}
 }
 
@@ -74,7 +74,7 @@ func (p *parser) openChild(i int, off int64) {
 		p.push(node{part: child})
 		return
 	}
-	child.Media = opaque
+	child.Media = octetStream
 	p.setBoundary(i, "")
 	p.push(node{part: child})
 	p.top().inHeader = false
@@ -113,7 +113,7 @@ func (p *parser) endHeader(off, lines int64) {
 	}
 	if len(p.open) >= MaxDepth || !p.reservePart() {
 		p.summary.Flags |= Truncated
-		part.Media = opaque
+		part.Media = octetStream
 		return
 	}
 	if multi {

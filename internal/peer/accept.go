@@ -62,7 +62,7 @@ func (n *Net) accept(c *serve.Conn) {
 	}
 	from := addrKey(sock.remoteAddr())
 	if !n.gate.enter(from) {
-		n.refused(sock.remoteAddr(), n.identity.Load(), refuse(refusedBusy, covey.Unavailable, "too many unauthenticated connections"))
+		n.recordRefusal(sock.remoteAddr(), n.identity.Load(), refuse(refusedBusy, covey.Unavailable, "too many unauthenticated connections"))
 		_ = sock.Close()
 		return
 	}
@@ -74,7 +74,7 @@ func (n *Net) accept(c *serve.Conn) {
 		c, h, err := n.acceptHandshake(sock)
 		n.gate.leave(from)
 		if err != nil {
-			n.refused(sock.remoteAddr(), presented, err)
+			n.recordRefusal(sock.remoteAddr(), presented, err)
 			return
 		}
 		n.gate.remember(from)
@@ -87,9 +87,9 @@ func (n *Net) accept(c *serve.Conn) {
 	}
 }
 
-// refused counts and logs a rejected connection. It logs at debug level if the rejection is
+// recordRefusal counts and logs a rejected connection. It logs at debug level if the rejection is
 // expected, because this node is not in a cluster yet or does not yet know all the members.
-func (n *Net) refused(addr netip.Addr, presented *identity, err error) {
+func (n *Net) recordRefusal(addr netip.Addr, presented *identity, err error) {
 	if n.ctx.Err() != nil {
 		return
 	}

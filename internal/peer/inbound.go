@@ -27,7 +27,7 @@ func (n *Net) serveLink(c *conn) {
 	in := &inbound{n: n, p: n.peer(c.remote.Node), c: c}
 	in.sender.init(n.cfg.QueueBytes)
 	in.ctx, in.cancel = context.WithCancel(n.ctx)
-	if err := c.sock.link(n.cfg.SilenceTimeout); err != nil {
+	if err := c.sock.configureForLink(n.cfg.SilenceTimeout); err != nil {
 		in.cancel()
 		return
 	}
@@ -83,7 +83,7 @@ func (in *inbound) end(cause error) {
 		in.cancel()
 		_ = in.c.sock.Close()
 		if silent(cause) {
-			in.n.cutStreams(in.p.id, in.c.sock.lastHeard())
+			in.n.cutStreams(in.p.id, in.c.sock.lastInputTime())
 		}
 	})
 }
@@ -130,7 +130,7 @@ func (in *inbound) post(h header, payload []byte) error {
 		in.n.dropped[droppedUnknown].Inc()
 		return nil
 	}
-	if !in.n.protect("post", in.p.id, func() { (*f)(in.p.id, payload) }) {
+	if !in.n.runHandler("post", in.p.id, func() { (*f)(in.p.id, payload) }) {
 		return errors.New("post handler panicked")
 	}
 	return nil
@@ -174,7 +174,7 @@ func (in *inbound) handle(f callHandler, h header, req []byte) (r result) {
 		ctx, cancel = context.WithTimeout(ctx, wait)
 		defer cancel()
 	}
-	if !in.n.protect("call", in.p.id, func() { r.reply, r.err = f(ctx, in.p.id, req) }) {
+	if !in.n.runHandler("call", in.p.id, func() { r.reply, r.err = f(ctx, in.p.id, req) }) {
 		r = result{err: covey.Errorf(covey.Unknown, "the handler at node %s panicked", in.n.cfg.Node)}
 	}
 	// A canceled handler may or may not have done its work, so report Unknown. The response can

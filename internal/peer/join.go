@@ -78,7 +78,7 @@ func (n *Net) serveJoin(c *conn) {
 		err = covey.Errorf(covey.Corrupt, "frame of type %d, want a call", h.typ)
 	}
 	if err != nil {
-		n.refused(c.sock.remoteAddr(), n.identity.Load(), &refusal{refusedHello, fmt.Errorf("join request from node %s: %w", c.remote.Node, err)})
+		n.recordRefusal(c.sock.remoteAddr(), n.identity.Load(), &refusal{refusedHello, fmt.Errorf("join request from node %s: %w", c.remote.Node, err)})
 		return
 	}
 	wait := joinTimeout
@@ -107,7 +107,7 @@ func (n *Net) handleJoin(c *conn, h header, wait time.Duration, req []byte) (r r
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, wait)
 	defer cancel()
-	if !n.protect("join", c.remote.Node, func() { r.reply, r.err = (*f)(ctx, c.remote, req) }) {
+	if !n.runHandler("join", c.remote.Node, func() { r.reply, r.err = (*f)(ctx, c.remote, req) }) {
 		return result{err: covey.Errorf(covey.Unknown, "the handler at node %s panicked", n.cfg.Node)}
 	}
 	return checkLength(r)

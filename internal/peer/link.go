@@ -118,12 +118,12 @@ func (l *link) forgetLocked(id uint64) {
 // endIfDoneLocked ends a replaced link that has no outstanding calls.
 func (l *link) endIfDoneLocked() {
 	if !l.retireBy.IsZero() && len(l.pending) == 0 {
-		l.finishLocked()
+		l.drainLocked()
 	}
 }
 
-// finish completes the call with the given ID, if it is still pending.
-func (l *link) finish(id uint64, reply []byte, err error) {
+// finishCall completes the call with the given ID, if it is still pending.
+func (l *link) finishCall(id uint64, reply []byte, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c := l.pending[id]; c != nil {
@@ -171,7 +171,7 @@ func (l *link) connectAndServe() error {
 		return err
 	}
 	defer l.n.release(c)
-	if err := l.up(c); err != nil {
+	if err := l.markUp(c); err != nil {
 		return err
 	}
 	gauge := l.n.cfg.Metrics.links.WithLabelValues(l.class.String(), "us")
@@ -251,9 +251,9 @@ func (l *link) failLocked(cause error) {
 	}
 }
 
-// up marks the link as connected and wakes the callers that are waiting for it.
-func (l *link) up(c *conn) error {
-	if err := c.sock.link(l.n.cfg.SilenceTimeout); err != nil {
+// markUp marks the link as connected and wakes the callers that are waiting for it.
+func (l *link) markUp(c *conn) error {
+	if err := c.sock.configureForLink(l.n.cfg.SilenceTimeout); err != nil {
 		return err
 	}
 	l.p.logUp(l)
@@ -273,7 +273,7 @@ func (l *link) end(cause error) {
 		l.mu.Lock()
 		c, since := l.c, l.upSince
 		l.mu.Unlock()
-		l.p.down(l, since, cause) // from now on, callers get a new link or an error
+		l.p.markDown(l, since, cause) // from now on, callers get a new link or an error
 		l.mu.Lock()
 		l.stopLocked(cause)
 		l.failLocked(l.err)
@@ -285,7 +285,7 @@ func (l *link) end(cause error) {
 		}
 		_ = c.sock.Close() // stops the reader and writer
 		if silent(cause) {
-			l.n.cutStreams(l.p.id, c.sock.lastHeard())
+			l.n.cutStreams(l.p.id, c.sock.lastInputTime())
 		}
 	})
 }
@@ -311,9 +311,9 @@ func (l *link) read(c *conn) error {
 		}
 		switch h.typ {
 		case frameReply:
-			l.finish(h.id, payload, nil)
+			l.finishCall(h.id, payload, nil)
 		case frameError:
-			l.finish(h.id, nil, parseError(h.code, payload))
+			l.finishCall(h.id, nil, parseError(h.code, payload))
 		case framePong:
 			l.pong(h.id)
 		case frameBye:

@@ -176,8 +176,8 @@ func (n *Net) HandleConn(service string, f func(from covey.NodeID, header []byte
 	}
 }
 
-// protect calls a handler and reports whether it returned without panicking.
-func (n *Net) protect(what string, from covey.NodeID, f func()) (ok bool) {
+// runHandler calls a handler and reports whether it returned without panicking.
+func (n *Net) runHandler(what string, from covey.NodeID, f func()) (ok bool) {
 	defer func() {
 		if v := recover(); v != nil {
 			n.cfg.Metrics.panics.Inc()

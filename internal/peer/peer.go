@@ -47,8 +47,8 @@ func (p *peer) link(c class) (*link, error) {
 	return l, nil
 }
 
-// down takes a link out of use, given the time at which it came up (zero if it never did).
-func (p *peer) down(l *link, since time.Time, cause error) {
+// markDown takes a link out of use, given the time at which it came up (zero if it never did).
+func (p *peer) markDown(l *link, since time.Time, cause error) {
 	p.mu.Lock()
 	if p.links[l.class] != l {
 		p.mu.Unlock()

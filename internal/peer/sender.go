@@ -109,8 +109,8 @@ func (s *sender) stop(err error) {
 	s.stopLocked(err)
 }
 
-// finishLocked rejects further frames, and stops the writer once it has sent the queued ones.
-func (s *sender) finishLocked() {
+// drainLocked rejects further frames, and stops the writer once it has sent the queued ones.
+func (s *sender) drainLocked() {
 	s.ending = true
 	if s.asleep {
 		s.stopLocked(errRetired)

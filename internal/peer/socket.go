@@ -56,8 +56,8 @@ type socket struct {
 	buf       []byte
 }
 
-// link configures s for use by a link.
-func (s *socket) link(silence time.Duration) error {
+// configureForLink configures s for use by a link.
+func (s *socket) configureForLink(silence time.Duration) error {
 	s.silence = silence
 	s.began = time.Now()
 	s.mu.Lock()
@@ -124,8 +124,8 @@ func (s *socket) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// lastHeard returns when a link last received data.
-func (s *socket) lastHeard() time.Time { return s.began.Add(time.Duration(s.lastInput.Load())) }
+// lastInputTime returns when a link last received data.
+func (s *socket) lastInputTime() time.Time { return s.began.Add(time.Duration(s.lastInput.Load())) }
 
 func (s *socket) flush() error {
 	s.mu.Lock()

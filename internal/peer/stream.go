@@ -101,5 +101,5 @@ func (n *Net) serveStream(c *conn, h hello) {
 		return
 	}
 	defer s.Close()
-	n.protect("stream", p.id, func() { f.(connHandler)(p.id, h.header, s) })
+	n.runHandler("stream", p.id, func() { f.(connHandler)(p.id, h.header, s) })
 }

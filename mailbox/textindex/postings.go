@@ -12,7 +12,7 @@ import (
 //	row<<1 | 1       a single row; nothing follows
 //	length<<2        followed by the rows as varint deltas, starting from 0
 //	length<<2 | 2    followed by a bitmap
-var errList = covey.Errorf(covey.Corrupt, "text index: malformed list")
+var errMalformedList = covey.Errorf(covey.Corrupt, "text index: malformed list")
 
 // appendList appends the posting list for the given ascending rows. The last argument is the number
 // of rows in the segment.
@@ -48,13 +48,13 @@ func appendList(b []byte, rows []uint32, total uint32) []byte {
 func skipList(b []byte) ([]byte, error) {
 	head, n := binary.Uvarint(b)
 	if n <= 0 {
-		return nil, errList
+		return nil, errMalformedList
 	}
 	if b = b[n:]; head&1 == 1 {
 		return b, nil
 	}
 	if head>>2 > uint64(len(b)) {
-		return nil, errList
+		return nil, errMalformedList
 	}
 	return b[head>>2:], nil
 }
@@ -64,18 +64,18 @@ func skipList(b []byte) ([]byte, error) {
 func eachRow(b []byte, limit uint32, fn func(uint32)) ([]byte, error) {
 	head, n := binary.Uvarint(b)
 	if n <= 0 {
-		return nil, errList
+		return nil, errMalformedList
 	}
 	b = b[n:]
 	if head&1 == 1 {
 		if head>>1 >= uint64(limit) {
-			return nil, errList
+			return nil, errMalformedList
 		}
 		fn(uint32(head >> 1))
 		return b, nil
 	}
 	if head>>2 > uint64(len(b)) {
-		return nil, errList
+		return nil, errMalformedList
 	}
 	list, rest := b[:head>>2], b[head>>2:]
 	if head&2 != 0 {
@@ -83,7 +83,7 @@ func eachRow(b []byte, limit uint32, fn func(uint32)) ([]byte, error) {
 			for ; c != 0; c &= c - 1 {
 				r := uint64(i)*8 + uint64(bits.TrailingZeros8(c))
 				if r >= uint64(limit) {
-					return nil, errList
+					return nil, errMalformedList
 				}
 				fn(uint32(r))
 			}
@@ -97,7 +97,7 @@ func eachRow(b []byte, limit uint32, fn func(uint32)) ([]byte, error) {
 			d, n = binary.Uvarint(list)
 		}
 		if n <= 0 || d >= uint64(limit) || row+d >= uint64(limit) {
-			return nil, errList
+			return nil, errMalformedList
 		}
 		row += d
 		fn(uint32(row))

@@ -214,7 +214,7 @@ func (p *page) stripAccents() error {
 		from, _, _ := p.groupAt(n)
 		to, _, _ := p.groupAt(n + 1)
 		if int(from) < end || from >= to || int(to) > len(p.terms) {
-			return errList
+			return errMalformedList
 		}
 		binary.LittleEndian.PutUint32(p.groups[n*groupSize:], uint32(end))
 		end += copy(p.terms[end:], message.StripAccents(p.terms[from:to]))
@@ -230,7 +230,7 @@ func (s *segment) readLists(p *page, group int) error {
 	_, from, want := p.groupAt(group)
 	_, to, _ := p.groupAt(group + 1)
 	if from > to || to > p.block.lists {
-		return errList
+		return errMalformedList
 	}
 	n := int(to - from)
 	p.group, p.lists = -1, slices.Grow(p.lists[:0], n)[:n]
@@ -266,14 +266,14 @@ func (s *segment) find(p *page, q []byte, rows rowSet) error {
 			return int(at) >= j
 		}) - 1
 		if group < 0 {
-			return errList
+			return errMalformedList
 		}
 		if err := s.readLists(p, group); err != nil {
 			return err
 		}
 		first, _, _ := p.groupAt(group)
 		if int(first) >= j {
-			return errList
+			return errMalformedList
 		}
 		if group != at.group {
 			at = place{group: group, rest: p.lists}

@@ -150,7 +150,7 @@ func (c *cursor) step() error {
 		rest := c.page.terms[c.at+1:]
 		end := bytes.IndexByte(rest, 0)
 		if end <= 0 {
-			return errList
+			return errMalformedList
 		}
 		c.term, c.at = rest[:end], c.at+1+end
 		if err := c.readRows(); err != nil || len(c.rows) > 0 {

@@ -102,7 +102,7 @@ func (l *Links) detectsAddr() bool {
 func (l *Links) ownAddr(ctx context.Context) (string, error) {
 	addr := l.Info().Gossip
 	host, port, err := net.SplitHostPort(addr)
-	if _, name := netip.ParseAddr(host); err != nil || name == nil {
+	if _, parseErr := netip.ParseAddr(host); err != nil || parseErr == nil {
 		return addr, nil // membership.Start reports any error
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)

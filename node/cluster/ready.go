@@ -168,9 +168,9 @@ func (n *Member) checkReadiness() (leaderless []covey.ShardID, grace time.Durati
 }
 
 // count returns the number of nodes that satisfy a predicate.
-func count(ids []covey.NodeID, current func(covey.NodeID) bool) (sum int) {
+func count(ids []covey.NodeID, match func(covey.NodeID) bool) (sum int) {
 	for _, id := range ids {
-		if current(id) {
+		if match(id) {
 			sum++
 		}
 	}

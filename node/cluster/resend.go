@@ -18,14 +18,14 @@ import (
 func (l *Links) AskAgain(ctx context.Context, node covey.NodeID, d delivery.ResendQuestion) ([]covey.DeliveryID, error) {
 	about := wire.AppendUint(d.Hash[:], uint64(d.Shard))
 	req := storage.AppendDeliveryIDs(wire.AppendBool(about[:len(about):len(about)], d.HasMessageID), d.IDs)
-	if retryInterval, err := l.queryIDs(ctx, node, MethodAgain, req); err == nil {
-		return retryInterval, nil
+	if ids, err := l.queryIDs(ctx, node, MethodAgain, req); err == nil {
+		return ids, nil
 	}
-	apart, err := l.queryIDs(ctx, node, MethodApart, about)
+	connected, err := l.queryIDs(ctx, node, MethodApart, about)
 	if err != nil || !d.HasMessageID {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(d.IDs), func(id covey.DeliveryID) bool { return slices.Contains(apart, id) }), nil
+	return slices.DeleteFunc(slices.Clone(d.IDs), func(id covey.DeliveryID) bool { return slices.Contains(connected, id) }), nil
 }
 
 // queryIDs calls a method that returns delivery IDs.

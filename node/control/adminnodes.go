@@ -31,7 +31,7 @@ func (s *Server) DrainNode(ctx context.Context, r admin.NodeRequest) (admin.Node
 	if err := s.cfg.Directory.SetNodeState(ctx, m.ID, directory.Draining, directory.Active); err != nil {
 		return admin.NodeMove{}, err
 	}
-	return s.moved(ctx, m.ID), nil
+	return s.moveProgress(ctx, m.ID), nil
 }
 
 // RemoveNode drains a node and removes it from the cluster once it holds no replicas. Like
@@ -103,7 +103,7 @@ func (s *Server) ReplaceNode(ctx context.Context, r admin.NodeRequest) (admin.No
 	if err := s.replaceInMap(ctx, old.ID, by.ID); err != nil {
 		return admin.NodeMove{}, err
 	}
-	move := s.moved(ctx, old.ID)
+	move := s.moveProgress(ctx, old.ID)
 	if !move.Done {
 		return move, nil
 	}
@@ -180,7 +180,7 @@ func (s *Server) checkRemovable(ctx context.Context, id covey.NodeID) error {
 	replicas := s.cfg.Directory.Settings().Replicas
 	noQuorum, onlyReplica := s.removal(id)
 	if s.dead(id) {
-		lost, err := s.lostWith(ctx, id)
+		lost, err := s.shardsLostWith(ctx, id)
 		if err != nil {
 			return err
 		}
@@ -206,9 +206,9 @@ func (s *Server) checkRemovable(ctx context.Context, id covey.NodeID) error {
 	return nil
 }
 
-// moved reports the progress of a move: which shards still depend on the node, according to the
+// moveProgress reports the progress of a move: which shards still depend on the node, according to the
 // shard map or to the shards' leaders.
-func (s *Server) moved(ctx context.Context, id covey.NodeID) admin.NodeMove {
+func (s *Server) moveProgress(ctx context.Context, id covey.NodeID) admin.NodeMove {
 	left := []covey.ShardID{}
 	var pending []admin.Shard
 	for _, sh := range s.allShards(ctx) {

@@ -13,10 +13,10 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 )
 
-// termsAhead is added to the last known Raft term when a lost shard is recreated. The lost
+// recreatedTermOffset is added to the last known Raft term when a lost shard is recreated. The lost
 // replica's term may be higher than any other node has seen, because a shard with a single replica
 // starts a new term at every restart.
-const termsAhead = 1_000_000
+const recreatedTermOffset = 1_000_000
 
 // NodeLoss returns the shards whose mail would be lost by removing an unreachable node.
 func (s *Server) NodeLoss(ctx context.Context, r admin.NodeRequest) (admin.Loss, error) {
@@ -28,7 +28,7 @@ func (s *Server) NodeLoss(ctx context.Context, r admin.NodeRequest) (admin.Loss,
 	if !s.cfg.Links.Gone(m.ID) {
 		return loss, nil
 	}
-	lost, err := s.lostWith(ctx, m.ID)
+	lost, err := s.shardsLostWith(ctx, m.ID)
 	if err != nil {
 		return admin.Loss{}, err
 	}
@@ -57,13 +57,13 @@ type lostShard struct {
 	leftovers []covey.NodeID // nodes with an incomplete copy, which is now useless
 }
 
-// lostWith returns the shards that would be lost along with a dead node: those for which it was the
+// shardsLostWith returns the shards that would be lost along with a dead node: those for which it was the
 // leader, a voter or the only assigned node, and that have no voter on another node. An incomplete
 // copy, such as one from an interrupted move, does not save a shard.
 //
 // The live members alone can show that nothing is lost. To declare a shard lost, every other member
 // must respond, because one that is down may have a replica.
-func (s *Server) lostWith(ctx context.Context, id covey.NodeID) ([]lostShard, error) {
+func (s *Server) shardsLostWith(ctx context.Context, id covey.NodeID) ([]lostShard, error) {
 	lost, err := s.lostAmong(ctx, id, s.liveMembers())
 	if err != nil || len(lost) == 0 {
 		return nil, err
@@ -76,7 +76,7 @@ func (s *Server) liveMembers() []directory.Node {
 	return slices.DeleteFunc(slices.Clone(s.cfg.Directory.Nodes()), func(m directory.Node) bool { return s.dead(m.ID) })
 }
 
-// lostAmong is like lostWith, but queries only the given members, which must all respond.
+// lostAmong is like shardsLostWith, but queries only the given members, which must all respond.
 func (s *Server) lostAmong(ctx context.Context, id covey.NodeID, members []directory.Node) ([]lostShard, error) {
 	ctx, cancel := context.WithTimeout(ctx, lossTimeout)
 	defer cancel()
@@ -128,7 +128,7 @@ func (s *Server) acceptLoss(ctx context.Context, id covey.NodeID) error {
 	if err := s.cfg.Links.CheckGone(ctx, id); err != nil {
 		return err
 	}
-	lost, err := s.lostWith(ctx, id)
+	lost, err := s.shardsLostWith(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (s *Server) acceptLoss(ctx context.Context, id covey.NodeID) error {
 			}
 		}
 		_, term := s.cfg.Table.Known(l.id)
-		if err := s.recreateShard(ctx, to, l.id, term+termsAhead); err != nil {
+		if err := s.recreateShard(ctx, to, l.id, term+recreatedTermOffset); err != nil {
 			return err
 		}
 	}

@@ -32,9 +32,9 @@ func (s *Server) Trace(ctx context.Context, r admin.TraceRequest) (admin.TraceAn
 	defer cancel()
 	q := maillog.Query{Name: r.Name, Also: s.aliasNames(r.Name), Since: r.Since, Until: r.Until, Limit: r.Limit}
 	result := s.searchLogs(ctx, q)
-	if q.Deliveries = result.accepted(); r.Name != "" && len(q.Deliveries) > 0 {
+	if q.Deliveries = result.acceptedDeliveries(); r.Name != "" && len(q.Deliveries) > 0 {
 		later := s.searchLogs(ctx, q)
-		result.Entries = append(result.Entries, withoutOthers(later.Entries, result.Entries, append([]string{r.Name}, q.Also...))...)
+		result.Entries = append(result.Entries, dropOtherRecipients(later.Entries, result.Entries, append([]string{r.Name}, q.Also...))...)
 		result.More = result.More || later.More
 	}
 	slices.SortStableFunc(result.Entries, func(a, b admin.Traced) int { return a.Time.Compare(b.Time) })
@@ -77,9 +77,9 @@ func (r *traceResult) add(id covey.NodeID, t traceReply) {
 	}
 }
 
-// accepted returns the IDs of the deliveries that may have follow-up entries. These come from a
+// acceptedDeliveries returns the IDs of the deliveries that may have follow-up entries. These come from a
 // shard's queue (whose entries do not name recipients) or from outbound attempts.
-func (r *traceResult) accepted() (ids []string) {
+func (r *traceResult) acceptedDeliveries() (ids []string) {
 	for _, e := range r.Entries {
 		if e.Transaction != "" && e.Delivery != "" && (e.Queued > 0 || e.Code < 300) {
 			ids = append(ids, e.Delivery)
@@ -89,9 +89,9 @@ func (r *traceResult) accepted() (ids []string) {
 	return slices.Compact(ids)
 }
 
-// withoutOthers filters the follow-up entries of a trace. If the trace is for one recipient of a
+// dropOtherRecipients filters the follow-up entries of a trace. If the trace is for one recipient of a
 // delivery, it drops that delivery's outbound attempts, which concern the other recipients.
-func withoutOthers(later, first []admin.Traced, names []string) []admin.Traced {
+func dropOtherRecipients(later, first []admin.Traced, names []string) []admin.Traced {
 	for i, name := range names {
 		names[i] = maillog.Fold(name)
 	}

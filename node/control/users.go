@@ -47,7 +47,7 @@ func (s *Server) UpdateUser(ctx context.Context, r admin.UserRequest) (admin.Use
 	if err != nil {
 		return admin.User{}, err
 	}
-	if err := s.keepSessionsEnded(ctx, addr, r); err != nil {
+	if err := s.endSessionsBeforeEnabling(ctx, addr, r); err != nil {
 		return admin.User{}, err
 	}
 	if r.Password != nil || r.Hash != nil {
@@ -106,9 +106,9 @@ func (s *Server) setPassword(ctx context.Context, addr covey.Address, secret str
 	return nil
 }
 
-// keepSessionsEnded deletes the webmail sessions of a disabled account that r is about to enable.
+// endSessionsBeforeEnabling deletes the webmail sessions of a disabled account that r is about to enable.
 // They are still stored if the account's shard was unreachable when it was disabled.
-func (s *Server) keepSessionsEnded(ctx context.Context, addr covey.Address, r admin.UserRequest) error {
+func (s *Server) endSessionsBeforeEnabling(ctx context.Context, addr covey.Address, r admin.UserRequest) error {
 	if r.Disabled == nil || *r.Disabled {
 		return nil
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// boxes lists the mailboxes that a history covers.
-var boxes = [2]string{"INBOX", "Kept"}
+// mailboxes lists the mailboxes that a history covers.
+var mailboxes = [2]string{"INBOX", "Kept"}
 
 // Clients per account, the pause between their operations, and the approximate number of messages
 // in the account.
@@ -57,8 +57,8 @@ func (c *Cluster) Histories(accounts int) (all []*History) {
 		h := &History{c: c, user: fmt.Sprintf("h%d@example.org", i)}
 		c.addUser(admin.UserRequest{Address: h.user, Hash: &hash})
 		c.WaitFor("the mailbox is created", func() bool {
-			return h.with(c.nodes[0], func(d *mailclient.Conn) error {
-				_, err := d.IMAP("CREATE " + boxes[1])
+			return h.withSession(c.nodes[0], func(d *mailclient.Conn) error {
+				_, err := d.IMAP("CREATE " + mailboxes[1])
 				return err
 			}) == nil
 		})
@@ -84,7 +84,7 @@ func (h *History) runClient(ctx context.Context, r *rand.Rand) {
 	for ctx.Err() == nil {
 		nodes := h.c.Nodes()
 		n := nodes[r.IntN(len(nodes))]
-		_ = h.with(n, func(d *mailclient.Conn) error { // the error can be ignored: either the node is down or the outcome is already recorded
+		_ = h.withSession(n, func(d *mailclient.Conn) error { // the error can be ignored: either the node is down or the outcome is already recorded
 			switch what := r.IntN(10); {
 			case what < 4:
 				return h.add(d)
@@ -100,8 +100,8 @@ func (h *History) runClient(ctx context.Context, r *rand.Rand) {
 	}
 }
 
-// with calls f with a new IMAP session on node n.
-func (h *History) with(n *Node, f func(*mailclient.Conn) error) error {
+// withSession calls f with a new IMAP session on node n.
+func (h *History) withSession(n *Node, f func(*mailclient.Conn) error) error {
 	d, err := n.Login(h.user)
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func (h *History) add(d *mailclient.Conn) error {
 	}
 	text := fmt.Sprintf("Subject: %d\r\n\r\n", id)
 	e := history.Event{Change: history.Change{Kind: history.Add, IDs: []int{id}}, Call: time.Now()}
-	list, err := d.Append(boxes[0], text)
+	list, err := d.Append(mailboxes[0], text)
 	if _, e.UID = mailclient.AssignedUID(list); err == nil && e.UID == 0 {
 		err = fmt.Errorf("no UID in %v", list)
 	}
@@ -150,12 +150,12 @@ func (h *History) move(d *mailclient.Conn) error {
 	if !ok {
 		return nil
 	}
-	if _, err := d.IMAP("SELECT " + boxes[0]); err != nil {
+	if _, err := d.IMAP("SELECT " + mailboxes[0]); err != nil {
 		h.release(x)
 		return err
 	}
 	e := history.Event{Change: history.Change{Kind: history.Move, IDs: []int{x.ID}}, Call: time.Now()}
-	list, err := d.IMAP(fmt.Sprintf("UID MOVE %d %s", x.UID, boxes[1]))
+	list, err := d.IMAP(fmt.Sprintf("UID MOVE %d %s", x.UID, mailboxes[1]))
 	if _, e.UID = mailclient.AssignedUID(list); err == nil && e.UID == 0 {
 		err = fmt.Errorf("no UID in %v", list)
 	}
@@ -171,7 +171,7 @@ func (h *History) remove(d *mailclient.Conn) error {
 	if !ok {
 		return nil
 	}
-	_, err := d.IMAP("SELECT " + boxes[x.box])
+	_, err := d.IMAP("SELECT " + mailboxes[x.box])
 	if err == nil {
 		_, err = d.IMAP(fmt.Sprintf(`UID STORE %d +FLAGS.SILENT (\Deleted)`, x.UID))
 	}
@@ -188,7 +188,7 @@ func (h *History) remove(d *mailclient.Conn) error {
 // list opens a mailbox and records its contents. It reports whether the listing included every
 // message.
 func (h *History) list(d *mailclient.Conn, box int) (complete bool, err error) {
-	v, err := d.View("EXAMINE", boxes[box], mailclient.Subjects)
+	v, err := d.View("EXAMINE", mailboxes[box], mailclient.Subjects)
 	if v.Next == 0 {
 		return false, err
 	}
@@ -239,9 +239,9 @@ func (h *History) Check() {
 		if !n.Running() {
 			continue
 		}
-		for box := range boxes {
+		for box := range mailboxes {
 			h.c.WaitFor("the account can be listed", func() (complete bool) {
-				_ = h.with(n, func(d *mailclient.Conn) (err error) {
+				_ = h.withSession(n, func(d *mailclient.Conn) (err error) {
 					complete, err = h.list(d, box)
 					return err
 				})

@@ -17,8 +17,8 @@ func (n *Node) Dial(service string) (*mailclient.Conn, error) {
 // noHost is the ReplyError code for a connection that failed before the message data was sent.
 const noHost = "no host"
 
-// offer starts an SMTP transaction to the users, and returns a connection ready for the message.
-func (n *Node) offer(users ...string) (*mailclient.Conn, error) {
+// beginData starts an SMTP transaction to the users, and returns a connection ready for the message.
+func (n *Node) beginData(users ...string) (*mailclient.Conn, error) {
 	d, err := n.Dial("smtp")
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func (n *Node) offer(users ...string) (*mailclient.Conn, error) {
 // Send delivers a message with the given subject via SMTP. A *mailclient.ReplyError means that the
 // node did not accept it. After any other error, the outcome is unknown.
 func (n *Node) Send(to, subject string) error {
-	d, err := n.offer(to)
+	d, err := n.beginData(to)
 	if err != nil && mailclient.Code(err) == "" {
 		return &mailclient.ReplyError{Code: noHost, Text: err.Error()} // no data was sent
 	}

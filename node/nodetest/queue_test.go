@@ -14,7 +14,7 @@ import (
 // open begins a transaction for users and returns it before its data.
 func open(t *testing.T, n *Node, users ...string) *mailclient.Conn {
 	t.Helper()
-	d, err := n.offer(users...)
+	d, err := n.beginData(users...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -68,7 +68,7 @@ func TestPageOutlivesLeader(t *testing.T) {
 	home.Kill()
 	news("from the next leader")
 	c.WaitFor("mail is taken again", func() bool {
-		d, err := third.offer(user)
+		d, err := third.beginData(user)
 		if err != nil {
 			return false
 		}

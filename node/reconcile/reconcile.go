@@ -84,15 +84,15 @@ const (
 
 // A Reconciler reconciles the groups that its node leads. Call Run to start it.
 type Reconciler struct {
-	cfg            Config
-	kick           chan struct{}
-	leaders        map[covey.ShardID]covey.NodeID    // as of the previous pass
-	since          map[covey.ShardID]time.Time       // when each leader was first seen
-	stable         time.Time                         // when any shard's leader last changed
-	disturbed      atomic.Pointer[time.Time]         // time of the last call to Disturb, or nil
-	pauseLogged    *time.Time                        // the Disturb call whose pause was last logged
-	caughtUp       map[member]time.Time              // since when each member of a group led here has been caught up
-	spaceTransfers map[covey.ShardID]transferBackoff // backoff for groups being transferred because of low disk space
+	cfg              Config
+	kick             chan struct{}
+	leaders          map[covey.ShardID]covey.NodeID    // as of the previous pass
+	since            map[covey.ShardID]time.Time       // when each leader was first seen
+	leadersChangedAt time.Time                         // when any shard's leader last changed
+	disturbed        atomic.Pointer[time.Time]         // time of the last call to Disturb, or nil
+	pauseLogged      *time.Time                        // the Disturb call whose pause was last logged
+	caughtUp         map[member]time.Time              // since when each member of a group led here has been caught up
+	spaceTransfers   map[covey.ShardID]transferBackoff // backoff for groups being transferred because of low disk space
 }
 
 // A member identifies a node within a group.
@@ -148,7 +148,7 @@ func (r *Reconciler) pass(ctx context.Context) {
 				r.since[id] = now
 			}
 		}
-		r.leaders, r.stable = leaders, now
+		r.leaders, r.leadersChangedAt = leaders, now
 	}
 	nodes := r.nodes(now)
 	groups := r.cfg.Groups.Groups()
@@ -164,7 +164,7 @@ func (r *Reconciler) pass(ctx context.Context) {
 			moved = r.reconcileMembers(ctx, g, voters, nodes) || moved
 		}
 	}
-	if !moved && now.Sub(r.stable) >= settleTime {
+	if !moved && now.Sub(r.leadersChangedAt) >= settleTime {
 		r.balance(ctx, groups, wanted, nodes)
 	}
 }

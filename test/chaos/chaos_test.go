@@ -38,7 +38,7 @@ func TestSettle(t *testing.T) {
 		{"refused and there", func(x *message) { x.added = never }, []sighting{lies(inbox)}, falseReply, nil},
 		{"refused and not there", func(x *message) { x.added = never }, nil, "", nil},
 		{"twice", func(*message) {}, []sighting{lies(inbox), lies(inbox)}, duplicated, nil},
-		{"moved and copied", func(x *message) { x.added, x.moved = acked, unknown }, []sighting{lies(inbox), lies(kept)}, duplicated, nil},
+		{"moved and copied", func(x *message) { x.added, x.moved = acked, unknown }, []sighting{lies(inbox), lies(keptMailbox)}, duplicated, nil},
 		{"other bytes", func(x *message) { x.added = acked }, []sighting{{mailbox: inbox, sum: checksum("Subject: other")}}, corrupted, nil},
 		{"promised and there", func(x *message) { x.added, x.pending = acked, true }, []sighting{lies(inbox)}, "", func(x *message) bool { return !x.pending }},
 		{"promised and lost", func(x *message) { x.added, x.pending = acked, true }, nil, lost, nil},
@@ -49,8 +49,8 @@ func TestSettle(t *testing.T) {
 		{"removal open for long", func(x *message) { x.added, x.removed, x.unknownSince = acked, unknown, time.Now().Add(-2*maxDelay) }, []sighting{lies(inbox)}, "",
 			func(x *message) bool { return x.removed == never }},
 		{"moved and back", func(x *message) { x.added, x.moved = acked, acked }, []sighting{lies(inbox)}, resurrected, nil},
-		{"move open, done", func(x *message) { x.added, x.moved = acked, unknown }, []sighting{lies(kept)}, "", func(x *message) bool { return x.moved == acked }},
-		{"moved by nobody", func(x *message) { x.added = acked }, []sighting{lies(kept)}, uidViolation, nil},
+		{"move open, done", func(x *message) { x.added, x.moved = acked, unknown }, []sighting{lies(keptMailbox)}, "", func(x *message) bool { return x.moved == acked }},
+		{"moved by nobody", func(x *message) { x.added = acked }, []sighting{lies(keptMailbox)}, uidViolation, nil},
 		{"flag lost", func(x *message) { x.added, x.flagged = acked, true }, []sighting{lies(inbox)}, flagLost, nil},
 		{"flag by nobody", func(x *message) { x.added = acked }, []sighting{flagged}, flagLost, nil},
 		{"flag open", func(x *message) { x.added, x.flagUnknown, x.flagSince = acked, true, time.Now() }, []sighting{flagged}, "", func(x *message) bool { return x.flagUnknown }},
@@ -60,7 +60,7 @@ func TestSettle(t *testing.T) {
 			l := newLedger()
 			x := l.sending("u", "token-1", text, inbox)
 			tt.make(x)
-			l.settle([]string{"u"}, time.Now(), map[string]map[string][]sighting{"u": {"token-1": tt.at}})
+			l.resolve([]string{"u"}, time.Now(), map[string]map[string][]sighting{"u": {"token-1": tt.at}})
 			var got string
 			for _, v := range l.found {
 				got += v.kind

@@ -193,7 +193,7 @@ func (c *cluster) createMailboxes(ctx context.Context) error {
 					return err
 				}
 				defer s.Close()
-				if _, err := s.IMAP("CREATE " + kept); err != nil && !strings.Contains(err.Error(), "ALREADYEXISTS") {
+				if _, err := s.IMAP("CREATE " + keptMailbox); err != nil && !strings.Contains(err.Error(), "ALREADYEXISTS") {
 					return err
 				}
 				return nil
@@ -215,7 +215,7 @@ func (c *cluster) await(ctx context.Context, limit time.Duration, what string, t
 		if err = try(); err == nil {
 			return nil
 		}
-		if !nap(ctx, 100*time.Millisecond) {
+		if !sleepContext(ctx, 100*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
@@ -273,9 +273,9 @@ func (c *cluster) status() (s admin.Status, err error) {
 	return s, fmt.Errorf("no node reports its status: %w", err)
 }
 
-// byLeads returns the hosts sorted by the number of shards they lead, highest first. If the status
+// byShardsLed returns the hosts sorted by the number of shards they lead, highest first. If the status
 // is unavailable, the order is random.
-func (c *cluster) byLeads() []*host {
+func (c *cluster) byShardsLed() []*host {
 	hosts := slices.Clone(c.hosts)
 	c.r.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
 	leads := make(map[string]int)
@@ -294,8 +294,8 @@ func (c *cluster) byLeads() []*host {
 	return hosts
 }
 
-func (c *cluster) leader() *host   { return c.byLeads()[0] }
-func (c *cluster) follower() *host { return c.byLeads()[len(c.hosts)-1] }
+func (c *cluster) leader() *host   { return c.byShardsLed()[0] }
+func (c *cluster) follower() *host { return c.byShardsLed()[len(c.hosts)-1] }
 func (c *cluster) random() *host   { return c.hosts[c.r.IntN(len(c.hosts))] }
 
 func (c *cluster) others(h *host) []*host {
@@ -330,5 +330,5 @@ func (c *cluster) takeWindows() []window {
 
 // sleep pauses for n times the duration given by the -hold flag, give or take 25%.
 func (c *cluster) sleep(n float64) {
-	<-time.After(time.Duration(n * (0.75 + 0.5*c.r.Float64()) * float64(c.hold)))
+	<-time.After(time.Duration(n * (0.75 + 0.5*c.r.Float64()) * float64(c.faultDuration)))
 }

@@ -34,7 +34,7 @@ var faults = []fault{
 	{name: "F-05", what: "kill of a minority", do: func(c *cluster) error { return c.crash(c.sample((len(c.hosts) - 1) / 2)...) }},
 	{name: "F-06", what: "kill of a majority", do: crashMajority},
 	{name: "F-07", what: "frozen leader", do: freezeLeader},
-	{name: "F-08", what: "CPU limited to 5 %", do: starve, unsupported: needs("cpu", "cpu.cfs_quota_us")},
+	{name: "F-08", what: "CPU limited to 5 %", do: limitCPU, unsupported: needs("cpu", "cpu.cfs_quota_us")},
 	{name: "F-09", what: "power cut of one node", do: func(c *cluster) error { return c.powerCut(c.random()) }},
 	{name: "F-10", what: "power cut of all nodes", do: func(c *cluster) error { return c.powerCut(c.hosts...) }},
 	{name: "F-11", what: "power cut during recovery", do: cutDuringRecovery},
@@ -125,14 +125,14 @@ func freezeLeader(c *cluster) error {
 	return h.thaw()
 }
 
-func starve(c *cluster) error {
+func limitCPU(c *cluster) error {
 	h := c.random()
 	h.logf("CPU limited to 5 %%")
-	if err := h.confine("cpu", "cpu.cfs_quota_us", "5000"); err != nil {
+	if err := h.setCgroupLimit("cpu", "cpu.cfs_quota_us", "5000"); err != nil {
 		return err
 	}
 	c.sleep(2)
-	return h.confine("cpu", "cpu.cfs_quota_us", "-1")
+	return h.setCgroupLimit("cpu", "cpu.cfs_quota_us", "-1")
 }
 
 // powerCut cuts the power to all given hosts simultaneously and restores it after a delay.
@@ -234,7 +234,7 @@ func failDisk(c *cluster) error {
 // fillDisks keeps the disks completely full for a while. When a node releases its reserved space
 // (so that users can still delete mail), fillDisks consumes that space too.
 func (c *cluster) fillDisks(hosts ...*host) error {
-	for end := time.Now().Add(2 * c.hold); time.Now().Before(end); {
+	for end := time.Now().Add(2 * c.faultDuration); time.Now().Before(end); {
 		for _, h := range hosts {
 			if err := h.fill(0); err != nil {
 				return err
@@ -258,7 +258,7 @@ func freeAll(hosts []*host) error {
 func fillDiskMidRecord(c *cluster) error {
 	h := c.random()
 	h.logf("disk fills up")
-	for end := time.Now().Add(c.hold); time.Now().Before(end); {
+	for end := time.Now().Add(c.faultDuration); time.Now().Before(end); {
 		if err := h.fill(int64(c.r.IntN(48 << 10))); err != nil {
 			return err
 		}
@@ -281,12 +281,12 @@ func (c *cluster) slowDisk(h *host) error {
 	}
 	h.logf("slow disk")
 	const file = "blkio.throttle.write_iops_device"
-	if err := h.confine("blkio", file, dev+" 4"); err != nil {
+	if err := h.setCgroupLimit("blkio", file, dev+" 4"); err != nil {
 		return err
 	}
 	c.sleep(2)
 	h.logf("disk is fast again")
-	return h.confine("blkio", file, dev+" 0")
+	return h.setCgroupLimit("blkio", file, dev+" 0")
 }
 
 func slowOrStalled(c *cluster) error {
@@ -361,7 +361,7 @@ func oneWayPartition(c *cluster) error {
 }
 
 func partialCut(c *cluster) error {
-	two := c.byLeads()[:2]
+	two := c.byShardsLed()[:2]
 	two[0].logf("partitioned from %s", two[1].name)
 	if err := cutBetween([2]*host{two[0], two[1]}); err != nil {
 		return err
@@ -433,7 +433,7 @@ func blockGossip(c *cluster) error {
 }
 
 func rollingRestart(c *cluster) error {
-	for _, h := range c.byLeads() {
+	for _, h := range c.byShardsLed() {
 		h.logf("SIGTERM")
 		if err := h.stop(25 * time.Second); err != nil {
 			c.ledger.report(brokenSession, "%v", err)
@@ -466,10 +466,10 @@ func changeMembers(c *cluster) error {
 	}
 	if c.r.IntN(2) == 0 {
 		old.logf("removing this node")
-		err = c.move(admin.NodeRemove, admin.NodeRequest{Node: c.id(old)}, old)
+		err = c.changeMembership(admin.NodeRemove, admin.NodeRequest{Node: c.id(old)}, old)
 	} else {
 		old.logf("replacing this node with %s", added.name)
-		err = c.move(admin.NodeReplace, admin.NodeRequest{Node: c.id(old), By: c.id(added)}, old)
+		err = c.changeMembership(admin.NodeReplace, admin.NodeRequest{Node: c.id(old), By: c.id(added)}, old)
 	}
 	if err != nil {
 		c.ledger.report(unrecovered, "%v", err)
@@ -520,9 +520,9 @@ func (c *cluster) id(h *host) string {
 	return s.Node
 }
 
-// move repeats a membership change request until the change is complete. It never sends the request
+// changeMembership repeats a membership change request until the change is complete. It never sends the request
 // to the host that is leaving.
-func (c *cluster) move(op string, req admin.NodeRequest, leaving *host) error {
+func (c *cluster) changeMembership(op string, req admin.NodeRequest, leaving *host) error {
 	return c.await(context.Background(), memberTimeout, fmt.Sprintf("%s of %s to finish", op, leaving.name), func() error {
 		h := c.others(leaving)[c.r.IntN(len(c.hosts)-1)]
 		m, err := call[admin.NodeMove](h, op, req)
@@ -569,7 +569,7 @@ func wipeOne(c *cluster) error {
 		err = fmt.Errorf("%s reused node ID %s although it lost its log", h.name, old)
 	}
 	if err == nil {
-		err = c.move(admin.NodeReplace, admin.NodeRequest{Node: old, By: c.id(h)}, h)
+		err = c.changeMembership(admin.NodeReplace, admin.NodeRequest{Node: old, By: c.id(h)}, h)
 	}
 	if err != nil {
 		c.ledger.report(unrecovered, "%v", err)

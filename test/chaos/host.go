@@ -99,7 +99,7 @@ func (h *host) start() error {
 	if err := p.cmd.Start(); err != nil {
 		return err
 	}
-	fmt.Fprintf(log, "time=%s chaos: started\n", time.Now().Format(stamp))
+	fmt.Fprintf(log, "time=%s chaos: started\n", time.Now().Format(logTimeFormat))
 	h.proc = p
 	go func() { // exits with the process; kill and stop wait for it
 		defer close(p.done)
@@ -218,7 +218,7 @@ func (h *host) logf(format string, args ...any) {
 		return // the line is only a debugging aid
 	}
 	defer log.Close()
-	fmt.Fprintf(log, "time=%s chaos: %s\n", time.Now().Format(stamp), fmt.Sprintf(format, args...))
+	fmt.Fprintf(log, "time=%s chaos: %s\n", time.Now().Format(logTimeFormat), fmt.Sprintf(format, args...))
 }
 
 // call sends a request to the node's admin socket. It has a timeout because a frozen node does not
@@ -246,8 +246,8 @@ func (h *host) covey(ctx context.Context, stdin string, args ...string) (string,
 	return string(out), err
 }
 
-// stamp is the time format of the nodes' logs.
-const stamp = "2006-01-02T15:04:05.000Z07:00"
+// logTimeFormat is the time format of the nodes' logs.
+const logTimeFormat = "2006-01-02T15:04:05.000Z07:00"
 
 func (h *host) logTail() string {
 	b, err := os.ReadFile(h.logName)
@@ -281,8 +281,8 @@ func childHasFile(name, file string) bool {
 	return err == nil
 }
 
-// confine moves the host's process into a cgroup and writes value to one of the group's files.
-func (h *host) confine(controller, file, value string) error {
+// setCgroupLimit moves the host's process into a cgroup and writes value to one of the group's files.
+func (h *host) setCgroupLimit(controller, file, value string) error {
 	dir := filepath.Join(cgroups, controller, cgroupPrefix+filepath.Base(filepath.Dir(h.mnt))+"-"+h.name)
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		return err

@@ -67,7 +67,7 @@ func joinBeforeDeathIsNoticed(c *cluster) error {
 		slices.Reverse(dead)
 	}
 	for _, id := range dead {
-		if err := c.move(admin.NodeRemove, admin.NodeRequest{Node: id}, victim); err != nil {
+		if err := c.changeMembership(admin.NodeRemove, admin.NodeRequest{Node: id}, victim); err != nil {
 			c.ledger.report(unrecovered, "node %s: %v", id, err)
 		}
 	}

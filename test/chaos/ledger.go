@@ -15,14 +15,14 @@ import (
 
 // Mailboxes that the clients use.
 const (
-	inbox = "INBOX"
-	kept  = "Kept"
+	inbox       = "INBOX"
+	keptMailbox = "Kept"
 )
 
-var boxes = []string{inbox, kept}
+var mailboxes = []string{inbox, keptMailbox}
 
 // mailboxIndex returns the number of a mailbox in package history.
-func mailboxIndex(mailbox string) int { return slices.Index(boxes, mailbox) }
+func mailboxIndex(mailbox string) int { return slices.Index(mailboxes, mailbox) }
 
 // keyword is the flag that clients set and clear.
 const keyword = "$Chaos"
@@ -81,7 +81,7 @@ type ledger struct {
 	uids     map[string]string // user/box/validity/uid → token
 	uidl     map[string]string // user/uidl → token
 	validity map[string]uint32 // user/box → UIDVALIDITY
-	floor    map[string]uint32 // user/box → highest UIDNEXT seen so far
+	uidNext  map[string]uint32 // user/box → highest UIDNEXT seen so far
 	replies  []ack             // acknowledgments in this round
 	history  map[string][]history.Event
 	shards   map[string]int // user → shard
@@ -93,7 +93,7 @@ func newLedger() *ledger {
 	return &ledger{
 		began: time.Now(), messages: make(map[string]*message), order: make(map[string][]*message),
 		uids: make(map[string]string), uidl: make(map[string]string), validity: make(map[string]uint32),
-		floor: make(map[string]uint32), history: make(map[string][]history.Event),
+		uidNext: make(map[string]uint32), history: make(map[string][]history.Event),
 	}
 }
 
@@ -207,9 +207,9 @@ func (l *ledger) eventLocked(user string, e history.Event) {
 	l.history[user] = append(l.history[user], e)
 }
 
-// promised records that a message with several recipients was acknowledged. This recipient's copy
+// acceptedOrQueued records that a message with several recipients was acknowledged. This recipient's copy
 // is either in the mailbox or queued for later delivery.
-func (l *ledger) promised(x *message, h *host, began time.Time) {
+func (l *ledger) acceptedOrQueued(x *message, h *host, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.totals.Acknowledged++
@@ -243,7 +243,7 @@ func (l *ledger) claim(user, mailbox string, n int, ok func(*message) bool) (pic
 // mailbox returns the mailbox that holds an acknowledged message. x.moved must not be unknown.
 func (x *message) mailbox() string {
 	if x.moved == acked {
-		return kept
+		return keptMailbox
 	}
 	return x.addedTo
 }
@@ -338,14 +338,14 @@ func (l *ledger) identifyLocked(user, mailbox string, validity, uid uint32, toke
 	return x
 }
 
-// floorOf returns the lowest UIDNEXT that any later read of the mailbox may return.
-func (l *ledger) floorOf(user, mailbox string) uint32 {
+// minUIDNext returns the lowest UIDNEXT that any later read of the mailbox may return.
+func (l *ledger) minUIDNext(user, mailbox string) uint32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.floor[user+"/"+mailbox]
+	return l.uidNext[user+"/"+mailbox]
 }
 
-// observe checks and records a mailbox listing. Pass floorOf's result from before the read started.
+// observe checks and records a mailbox listing. Pass minUIDNext's result from before the read started.
 func (l *ledger) observe(user, mailbox string, v mailclient.View, floor uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -357,7 +357,7 @@ func (l *ledger) observe(user, mailbox string, v mailclient.View, floor uint32) 
 	if v.Next < floor {
 		l.reportLocked(uidViolation, "UIDNEXT of %s of %s changed from %d to %d", mailbox, user, floor, v.Next)
 	}
-	l.floor[key] = max(l.floor[key], v.Next)
+	l.uidNext[key] = max(l.uidNext[key], v.Next)
 	out := history.Result{Count: v.Exists, Next: v.Next, Whole: v.Whole}
 	last := uint32(0)
 	for _, r := range v.List {

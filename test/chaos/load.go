@@ -58,7 +58,7 @@ func (l *load) run(ctx context.Context, seed uint64) {
 	}
 	for i := range outboundClients {
 		r := rand.New(rand.NewPCG(seed, 3000+uint64(i)))
-		l.wg.Go(func() { l.writer(ctx, r) })
+		l.wg.Go(func() { l.outboundClient(ctx, r) })
 	}
 	for i := range popClients {
 		r := rand.New(rand.NewPCG(seed, 2000+uint64(i)))
@@ -84,8 +84,8 @@ func (l *load) host(r *rand.Rand, avoid map[*host]time.Time) *host {
 	return hosts[r.IntN(len(hosts))]
 }
 
-// nap sleeps for d. It returns false if ctx ends first.
-func nap(ctx context.Context, d time.Duration) bool {
+// sleepContext sleeps for d. It returns false if ctx ends first.
+func sleepContext(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
@@ -120,7 +120,7 @@ const maxAttempts = 6
 
 func (s *sender) run(ctx context.Context) {
 	s.dead = make(map[*host]time.Time)
-	for nap(ctx, s.interval/2+time.Duration(s.r.Int64N(int64(s.interval)))) {
+	for sleepContext(ctx, s.interval/2+time.Duration(s.r.Int64N(int64(s.interval)))) {
 		s.gate.RLock()
 		s.sendOne()
 		s.gate.RUnlock()
@@ -215,7 +215,7 @@ func (s *sender) try(a *attempt) error {
 	for i, err := range s.conn.finish(a.text, accepted) {
 		switch c := mailclient.Code(err); {
 		case err == nil && !s.lmtp && len(accepted) > 1:
-			s.ledger.promised(messages[i], s.conn.host, began)
+			s.ledger.acceptedOrQueued(messages[i], s.conn.host, began)
 			a.done(accepted[i])
 		case err == nil:
 			s.ledger.added(messages[i], s.conn.host, began, 0)
@@ -252,7 +252,7 @@ const (
 // imapClient runs one IMAP session after another.
 func (l *load) imapClient(ctx context.Context, r *rand.Rand) {
 	dead := make(map[*host]time.Time)
-	for nap(ctx, time.Duration(20+r.IntN(60))*time.Millisecond) {
+	for sleepContext(ctx, time.Duration(20+r.IntN(60))*time.Millisecond) {
 		user, h := l.users[r.IntN(len(l.users))], l.host(r, dead)
 		l.gate.RLock()
 		c, err := imapLogin(h, user)
@@ -283,16 +283,16 @@ type imapSession struct {
 
 // act performs one random operation. An error ends the session.
 func (s *imapSession) act(ctx context.Context) error {
-	if !nap(ctx, time.Duration(50+s.r.IntN(150))*time.Millisecond) {
+	if !sleepContext(ctx, time.Duration(50+s.r.IntN(150))*time.Millisecond) {
 		return ctx.Err()
 	}
 	s.gate.RLock()
 	defer s.gate.RUnlock()
-	mailbox := boxes[min(s.r.IntN(3), 1)]
+	mailbox := mailboxes[min(s.r.IntN(3), 1)]
 	if s.r.IntN(4) == 0 {
 		return s.append(mailbox)
 	}
-	floor := s.ledger.floorOf(s.user, mailbox)
+	floor := s.ledger.minUIDNext(s.user, mailbox)
 	v, err := s.c.View("SELECT", mailbox, mailclient.Subjects)
 	if err != nil {
 		return err
@@ -303,7 +303,7 @@ func (s *imapSession) act(ctx context.Context) error {
 		uids[tokenOf(r.Text)] = r.UID
 	}
 	present := func(x *message) bool { return uids[x.token] != 0 }
-	full := mailbox == inbox && v.Exists > fullInbox || mailbox == kept && v.Exists > fullKept
+	full := mailbox == inbox && v.Exists > fullInbox || mailbox == keptMailbox && v.Exists > fullKept
 	switch k := s.r.IntN(6); {
 	case full && k < 4:
 		return s.expunge(mailbox, uids, s.ledger.claim(s.user, mailbox, v.Exists/2, present))
@@ -312,7 +312,7 @@ func (s *imapSession) act(ctx context.Context) error {
 	case k < 3 && mailbox == inbox:
 		return s.move(uids, s.ledger.claim(s.user, mailbox, 1, present))
 	default:
-		return s.mark(uids, s.ledger.claim(s.user, mailbox, 1, func(x *message) bool { return present(x) && s.r.IntN(3) == 0 }))
+		return s.toggleFlags(uids, s.ledger.claim(s.user, mailbox, 1, func(x *message) bool { return present(x) && s.r.IntN(3) == 0 }))
 	}
 }
 
@@ -364,7 +364,7 @@ func (s *imapSession) move(uids map[string]uint32, list []*message) error {
 	s.ledger.mark(list, func(x *message) { x.moved, x.unknownSince = unknown, time.Now() })
 	watched := s.watch(x)
 	began := time.Now()
-	reply, err := s.c.IMAP(fmt.Sprintf("UID MOVE %d %s", uids[x.token], kept))
+	reply, err := s.c.IMAP(fmt.Sprintf("UID MOVE %d %s", uids[x.token], keptMailbox))
 	watched()
 	if err != nil {
 		return s.failed(err, x)
@@ -374,7 +374,7 @@ func (s *imapSession) move(uids map[string]uint32, list []*message) error {
 		return errors.New("MOVE matched no message") // the message is gone: the outcome stays unknown until verification
 	}
 	s.ledger.movedOne(x, uid, s.host, began)
-	s.ledger.knownUID(s.user, kept, validity, uid, x.token)
+	s.ledger.knownUID(s.user, keptMailbox, validity, uid, x.token)
 	return nil
 }
 
@@ -398,8 +398,8 @@ func (s *imapSession) watch(x *message) (end func()) {
 	done := make(chan struct{})
 	wg.Go(func() {
 		for torn := false; !torn && err == nil; {
-			if torn, err = x.torn(c); torn {
-				s.ledger.report(duplicated, "%s of %s was seen in %s while it was in %s", x.token, x.user, inbox, kept)
+			if torn, err = x.inBothMailboxes(c); torn {
+				s.ledger.report(duplicated, "%s of %s was seen in %s while it was in %s", x.token, x.user, inbox, keptMailbox)
 			}
 			select {
 			case <-done:
@@ -415,9 +415,9 @@ func (s *imapSession) watch(x *message) (end func()) {
 	}
 }
 
-// torn reports whether a message is found in its new mailbox and afterwards still in its old one.
-func (x *message) torn(c *mailclient.Conn) (bool, error) {
-	for _, mailbox := range []string{kept, inbox} {
+// inBothMailboxes reports whether a message is found in its new mailbox and afterwards still in its old one.
+func (x *message) inBothMailboxes(c *mailclient.Conn) (bool, error) {
+	for _, mailbox := range []string{keptMailbox, inbox} {
 		v, err := c.View("EXAMINE", mailbox, mailclient.Subjects)
 		if err != nil || !slices.ContainsFunc(v.List, func(r mailclient.Message) bool { return tokenOf(r.Text) == x.token }) {
 			return false, err
@@ -426,10 +426,10 @@ func (x *message) torn(c *mailclient.Conn) (bool, error) {
 	return true, nil
 }
 
-// mark toggles a flag several times in a row. This gets changes to a leader that has just been
+// toggleFlags toggles a flag several times in a row. This gets changes to a leader that has just been
 // partitioned, which only a session with an open mailbox can do. It stops after a slow reply,
 // because a further change with an unknown outcome would hide a false acknowledgment.
-func (s *imapSession) mark(uids map[string]uint32, list []*message) error {
+func (s *imapSession) toggleFlags(uids map[string]uint32, list []*message) error {
 	if len(list) == 0 {
 		return nil
 	}
@@ -437,14 +437,14 @@ func (s *imapSession) mark(uids map[string]uint32, list []*message) error {
 	x := list[0]
 	for range 1 + s.r.IntN(40) {
 		began := time.Now()
-		if err := s.markOnce(x, uids[x.token]); err != nil || time.Since(began) > time.Second {
+		if err := s.toggleFlag(x, uids[x.token]); err != nil || time.Since(began) > time.Second {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *imapSession) markOnce(x *message, uid uint32) error {
+func (s *imapSession) toggleFlag(x *message, uid uint32) error {
 	on := !x.flagged
 	sign := map[bool]string{true: "+", false: "-"}[on]
 	known := s.ledger.flagging(x)
@@ -462,7 +462,7 @@ func (s *imapSession) markOnce(x *message, uid uint32) error {
 // popClient visits the users in turn and deletes some of their messages via POP3.
 func (l *load) popClient(ctx context.Context, r *rand.Rand, first int) {
 	dead := make(map[*host]time.Time)
-	for k := first; nap(ctx, time.Duration(100+r.IntN(200))*time.Millisecond); k += popClients {
+	for k := first; sleepContext(ctx, time.Duration(100+r.IntN(200))*time.Millisecond); k += popClients {
 		h := l.host(r, dead)
 		l.gate.RLock()
 		if err := l.popSession(r, h, l.users[k%len(l.users)]); err != nil && mailclient.Code(err) == "" {

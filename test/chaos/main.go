@@ -41,16 +41,16 @@ import (
 
 // options holds the command-line flags.
 type options struct {
-	seed   uint64
-	length time.Duration
-	hold   time.Duration // approximate duration of a fault
-	only   string
-	state  string
-	nodes  int
-	shards int
-	rate   int
-	dir    string
-	bin    string
+	seed          uint64
+	length        time.Duration
+	faultDuration time.Duration // approximate duration of a fault
+	only          string
+	state         string
+	nodes         int
+	shards        int
+	rate          int
+	dir           string
+	bin           string
 	// poisonBin is the binary for fault F-45 (see poison.go). If it is empty, F-45 is skipped.
 	poisonBin string
 	keep      bool
@@ -60,7 +60,7 @@ type options struct {
 func (o *options) flags(fs *flag.FlagSet) {
 	fs.Uint64Var(&o.seed, "seed", 1, "seed of the schedule")
 	fs.DurationVar(&o.length, "for", 2*time.Minute, "do not start new rounds after this duration")
-	fs.DurationVar(&o.hold, "hold", 3*time.Second, "typical duration of a fault; longer faults are multiples of it")
+	fs.DurationVar(&o.faultDuration, "hold", 3*time.Second, "typical duration of a fault; longer faults are multiples of it")
 	fs.StringVar(&o.only, "only", "", "comma-separated names of the faults to run")
 	fs.StringVar(&o.state, "state", "", "file in which to save the results after each round; an existing file is resumed")
 	fs.IntVar(&o.nodes, "nodes", 3, "number of nodes")

@@ -71,7 +71,7 @@ var (
 func runMutant(ctx context.Context, o options, bug planted.Bug, bin string) (row string, caught bool, err error) {
 	dir := filepath.Join(filepath.Dir(bin), bug.Name)
 	args := []string{
-		"-until-bad", "-for", mutantTimeout.String(), "-seed", fmt.Sprint(o.seed), "-hold", o.hold.String(),
+		"-until-bad", "-for", mutantTimeout.String(), "-seed", fmt.Sprint(o.seed), "-hold", o.faultDuration.String(),
 		"-dir", dir, "-bin", bin, "-only", o.only,
 	}
 	ctx, cancel := context.WithTimeout(ctx, mutantTimeout+5*time.Minute)

@@ -92,21 +92,21 @@ func (o *smarthost) recipient() string {
 	return fmt.Sprintf("r%d@%s", o.next, remoteDomain)
 }
 
-// writer submits outbound messages, one per connection.
-func (l *load) writer(ctx context.Context, r *rand.Rand) {
+// outboundClient submits outbound messages, one per connection.
+func (l *load) outboundClient(ctx context.Context, r *rand.Rand) {
 	dead := make(map[*host]time.Time)
-	for nap(ctx, outboundInterval/2+time.Duration(r.Int64N(int64(outboundInterval)))) {
+	for sleepContext(ctx, outboundInterval/2+time.Duration(r.Int64N(int64(outboundInterval)))) {
 		user, h := l.users[r.IntN(len(l.users))], l.host(r, dead)
 		l.gate.RLock()
-		if err := l.write(h, user); err != nil && mailclient.Code(err) == "" {
+		if err := l.submit(h, user); err != nil && mailclient.Code(err) == "" {
 			dead[h] = time.Now()
 		}
 		l.gate.RUnlock()
 	}
 }
 
-// write submits one message and records it if it is acknowledged.
-func (l *load) write(h *host, user string) error {
+// submit submits one message and records it if it is acknowledged.
+func (l *load) submit(h *host, user string) error {
 	c, err := connect(h, submissionsPort)
 	if err != nil {
 		return err
@@ -155,7 +155,7 @@ func (c *cluster) checkOutbound(ctx context.Context) {
 			arrived++
 			delete(o.acked, to)
 		case !queued[to]:
-			c.ledger.report(lost, "the message to %s was acknowledged at %s but has not arrived and is not queued", to, at.Format(stamp))
+			c.ledger.report(lost, "the message to %s was acknowledged at %s but has not arrived and is not queued", to, at.Format(logTimeFormat))
 			delete(o.acked, to)
 		}
 	}

@@ -138,7 +138,7 @@ func (c *cluster) round(ctx context.Context, f fault, from map[string]history.Ac
 		c.load.pause()
 		return nil, fmt.Errorf("%s %s: %w", f.name, f.what, err)
 	}
-	c.revive(f)
+	c.restartExited(f)
 	recovered := c.awaitRecovery(ctx, healed)
 	c.sleep(0.2)
 	c.load.pause()
@@ -158,9 +158,9 @@ func (c *cluster) round(ctx context.Context, f fault, from map[string]history.Ac
 	return to, err
 }
 
-// revive restarts processes that are not running. An unexpected exit is a violation unless the
+// restartExited restarts processes that are not running. An unexpected exit is a violation unless the
 // fault allows it.
-func (c *cluster) revive(f fault) {
+func (c *cluster) restartExited(f fault) {
 	for _, h := range c.hosts {
 		if n := h.crashed.Swap(0); n > 0 && !f.endsProcess {
 			c.ledger.report(crashed, "%s exited unexpectedly %d times: %s", h.name, n, h.logTail())
@@ -234,7 +234,7 @@ func (c *cluster) measureGaps(f fault, injected, recovered, healed time.Time) (l
 		last[p.shard] = p.got
 		for _, w := range windows {
 			if p.host != nil && slices.Contains(w.hosts, p.host) && p.began.After(w.from) && p.got.Before(w.to) {
-				l.reportLocked(falseReply, "%s acknowledged at %s, cut off from a quorum since %s: %s", p.host.name, p.got.Format(stamp), w.from.Format(stamp), p.what)
+				l.reportLocked(falseReply, "%s acknowledged at %s, cut off from a quorum since %s: %s", p.host.name, p.got.Format(logTimeFormat), w.from.Format(logTimeFormat), p.what)
 			}
 		}
 	}
@@ -275,7 +275,7 @@ func (c *cluster) verify(ctx context.Context, from map[string]history.Account, b
 		l.report(unrecovered, "%v", err)
 		return nil, err
 	}
-	histories := l.settle(c.load.users, began, sightings)
+	histories := l.resolve(c.load.users, began, sightings)
 	if from != nil {
 		l.checkHistories(from, histories, historyTimeout)
 	}

@@ -67,8 +67,8 @@ func (l *ledger) readOnce(user string, h *host) (state history.Account, sighting
 	}
 	defer c.Close()
 	sightings = make(map[string][]sighting)
-	for b, mailbox := range boxes {
-		floor := l.floorOf(user, mailbox)
+	for b, mailbox := range mailboxes {
+		floor := l.minUIDNext(user, mailbox)
 		v, err := c.View("EXAMINE", mailbox, mailclient.Texts)
 		if err != nil {
 			return state, nil, err
@@ -91,14 +91,14 @@ func (l *ledger) readOnce(user string, h *host) (state history.Account, sighting
 	return state, sightings, nil
 }
 
-// settle compares the mail that was found with the replies that the clients received, and resolves
+// resolve compares the mail that was found with the replies that the clients received, and resolves
 // unknown outcomes. It returns each user's history for this round and starts new histories.
-func (l *ledger) settle(users []string, began time.Time, sightings map[string]map[string][]sighting) map[string][]history.Event {
+func (l *ledger) resolve(users []string, began time.Time, sightings map[string]map[string][]sighting) map[string][]history.Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, user := range users {
 		for _, x := range l.order[user] {
-			l.settleLocked(x, sightings[user][x.token], began)
+			l.resolveLocked(x, sightings[user][x.token], began)
 		}
 		l.orderLocked(user)
 	}
@@ -107,12 +107,12 @@ func (l *ledger) settle(users []string, began time.Time, sightings map[string]ma
 	return h
 }
 
-func (l *ledger) settleLocked(x *message, at []sighting, began time.Time) {
+func (l *ledger) resolveLocked(x *message, at []sighting, began time.Time) {
 	now := time.Now()
 	complain := func(kind, format string, args ...any) {
 		if !x.reported {
 			x.reported = true
-			l.reportLocked(kind, "%s of %s (sent %s): %s", x.token, x.user, x.sent.Format(stamp), fmt.Sprintf(format, args...))
+			l.reportLocked(kind, "%s of %s (sent %s): %s", x.token, x.user, x.sent.Format(logTimeFormat), fmt.Sprintf(format, args...))
 		}
 	}
 	for _, f := range at {
@@ -132,7 +132,7 @@ func (l *ledger) settleLocked(x *message, at []sighting, began time.Time) {
 		switch {
 		case x.added != acked:
 		case x.removed == never:
-			complain(lost, "was acknowledged at %s but is missing", x.ackedAt.Format(stamp))
+			complain(lost, "was acknowledged at %s but is missing", x.ackedAt.Format(logTimeFormat))
 		case x.removed == unknown:
 			pending.Kind, pending.Box = history.Remove, mailboxIndex(x.mailbox())
 			l.eventLocked(x.user, pending)
@@ -155,11 +155,11 @@ func (l *ledger) settleLocked(x *message, at []sighting, began time.Time) {
 		x.removed = never
 	}
 	switch {
-	case x.moved == acked && at[0].mailbox != kept:
+	case x.moved == acked && at[0].mailbox != keptMailbox:
 		complain(resurrected, "was moved but is in %s", at[0].mailbox)
 	case x.moved == never && at[0].mailbox != x.addedTo:
 		complain(uidViolation, "was added to %s but is in %s", x.addedTo, at[0].mailbox)
-	case x.moved == unknown && at[0].mailbox == kept:
+	case x.moved == unknown && at[0].mailbox == keptMailbox:
 		pending.Kind = history.Move
 		l.eventLocked(x.user, pending)
 		x.moved = acked
@@ -184,7 +184,7 @@ func later(a, b time.Time) time.Time {
 // orderLocked checks that UIDs increase over time: a message that was sent after another was
 // acknowledged must have a higher UID.
 func (l *ledger) orderLocked(user string) {
-	for _, mailbox := range boxes {
+	for _, mailbox := range mailboxes {
 		var list []*message
 		for _, x := range l.order[user] {
 			if x.addedTo == mailbox && x.uid != 0 && x.added == acked && !x.pending {

@@ -53,8 +53,8 @@ type entry struct {
 	Result  *bench.Result `json:"result"`
 }
 
-// A board holds the results of all contests.
-type board struct {
+// A scoreboard holds the results of all contests.
+type scoreboard struct {
 	*lab
 	servers map[string]*server
 	seed    uint64
@@ -63,7 +63,7 @@ type board struct {
 
 // runAll fills the mailboxes for the read tests and runs all contests. The servers alternate within
 // each round, so that changes in machine speed affect them equally.
-func (b *board) runAll(ctx context.Context) error {
+func (b *scoreboard) runAll(ctx context.Context) error {
 	for _, name := range []string{"dovecot", "covey"} {
 		if s := b.servers[name]; s != nil {
 			if err := b.fill(ctx, s); err != nil {
@@ -87,7 +87,7 @@ func (b *board) runAll(ctx context.Context) error {
 	return nil
 }
 
-func (b *board) config(s *server, p bench.Protocol) bench.Config {
+func (b *scoreboard) config(s *server, p bench.Protocol) bench.Config {
 	return bench.Config{
 		Protocol: p, Addr: s.Addr[string(p)], Conns: b.conns, Duration: b.duration, Users: b.users,
 		UserPattern: thirdparty.Pattern, Seed: b.seed, PID: s.PID,
@@ -96,7 +96,7 @@ func (b *board) config(s *server, p bench.Protocol) bench.Config {
 
 // fill delivers mail to the accounts for the read tests and logs in to each once, so that
 // first-login costs are not measured.
-func (b *board) fill(ctx context.Context, s *server) error {
+func (b *scoreboard) fill(ctx context.Context, s *server) error {
 	b.logf("filling the mailboxes of %s", s.Name)
 	cfg := b.config(s, bench.LMTP)
 	cfg.UserPattern, cfg.Users = readerPattern, b.readers
@@ -110,7 +110,7 @@ func (b *board) fill(ctx context.Context, s *server) error {
 }
 
 // runRound runs one round of a contest against one server.
-func (b *board) runRound(ctx context.Context, c contest, name string, p bench.Protocol, round int) error {
+func (b *scoreboard) runRound(ctx context.Context, c contest, name string, p bench.Protocol, round int) error {
 	s := b.servers[name]
 	cfg := b.config(s, p)
 	if c.change != nil {
@@ -133,7 +133,7 @@ func (b *board) runRound(ctx context.Context, c contest, name string, p bench.Pr
 
 // median returns the median of one metric, extracted by the given function, over a contest's
 // rounds.
-func (b *board) median(contest, server string, value func(*bench.Result) float64) float64 {
+func (b *scoreboard) median(contest, server string, value func(*bench.Result) float64) float64 {
 	var all []float64
 	for _, e := range b.entries {
 		if e.Contest == contest && e.Server == server {
@@ -148,13 +148,13 @@ func (b *board) median(contest, server string, value func(*bench.Result) float64
 }
 
 // rates returns the median rates of the peer and of Covey, or 0 for a server that was skipped.
-func (b *board) rates(c contest) [2]float64 {
+func (b *scoreboard) rates(c contest) [2]float64 {
 	rate := func(r *bench.Result) float64 { return r.Rate }
 	return [2]float64{b.median(c.name, c.peer, rate), b.median(c.name, "covey", rate)}
 }
 
 // print writes the results table to w, and the raw results to the -json file if one was given.
-func (b *board) print(w io.Writer) error {
+func (b *scoreboard) print(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "\tpeer\tpeer/s\tCovey/s\tratio\tgoal\tpeer µs CPU\tCovey µs CPU\tpeer B written\tCovey B written\tpeer p99 ms\tCovey p99 ms\t")
 	for _, c := range contests() {
@@ -186,7 +186,7 @@ func (b *board) print(w io.Writer) error {
 }
 
 // notes reports failures and the rounds in which the generator was the bottleneck.
-func (b *board) notes(w io.Writer) {
+func (b *scoreboard) notes(w io.Writer) {
 	for _, e := range b.entries {
 		if e.Result.Limited != "" {
 			fmt.Fprintf(w, "round %d, %s, %s: the generator was the bottleneck: %s\n", e.Round+1, e.Contest, e.Server, e.Result.Limited)

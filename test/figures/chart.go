@@ -64,7 +64,7 @@ func drawAny(w io.Writer, text []byte) error {
 	if len(rows) > 0 && rows[0].Row != "" {
 		return drawGoals(w, rows)
 	}
-	b := &board{}
+	b := &scoreboard{}
 	if err := json.Unmarshal(text, &b.entries); err != nil {
 		return fmt.Errorf("not the output of peers: %w", err)
 	}
@@ -73,7 +73,7 @@ func drawAny(w io.Writer, text []byte) error {
 
 // draw writes the chart for the peers subcommand. The SVG has no scripts or external resources, and
 // supports light and dark color schemes.
-func (b *board) draw(w io.Writer) error {
+func (b *scoreboard) draw(w io.Writer) error {
 	var pairs []pair
 	for _, c := range contests() {
 		rate := b.rates(c)
@@ -110,7 +110,7 @@ func draw(w io.Writer, svg string, data any) error {
 }
 
 // roundsPlayed returns the number of rounds in the entries.
-func (b *board) roundsPlayed() int {
+func (b *scoreboard) roundsPlayed() int {
 	last := 0
 	for _, e := range b.entries {
 		last = max(last, e.Round)

@@ -61,7 +61,7 @@ func (l *lab) newCluster(ctx context.Context, cfg clusterConfig) (*cluster, erro
 	cfg.nodes = cmp.Or(cfg.nodes, 3)
 	cfg.shards = cmp.Or(cfg.shards, 16)
 	cfg.replicas = cmp.Or(cfg.replicas, 3)
-	cfg.users = cmp.Or(cfg.users, l.count(320, 96))
+	cfg.users = cmp.Or(cfg.users, l.fullOrShort(320, 96))
 	c := &cluster{lab: l, shards: cfg.shards, replicas: min(cfg.replicas, cfg.nodes)}
 	net := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), 1+rand.IntN(250))
 	for i := range cfg.nodes {

@@ -87,11 +87,11 @@ time=2026-01-02T03:04:06.300Z level=INFO msg="member changed" component=gossip m
 time=2026-01-02T03:04:08.400Z level=INFO msg="member changed" component=gossip member=n2 state=dead
 time=2026-01-02T03:04:09.400Z level=INFO msg="member changed" component=gossip member=n2 state=dead
 `
-	at, ok := deathIn(log, "n2", time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC))
+	at, ok := declaredDeadAt(log, "n2", time.Date(2026, 1, 2, 3, 4, 6, 0, time.UTC))
 	if want := time.Date(2026, 1, 2, 3, 4, 8, 400e6, time.UTC); !ok || !at.Equal(want) {
 		t.Errorf("got %v, %v; want %v", at, ok, want)
 	}
-	if _, ok := deathIn(log, "n3", time.Time{}); ok {
+	if _, ok := declaredDeadAt(log, "n3", time.Time{}); ok {
 		t.Error("a death of nobody")
 	}
 }

@@ -156,8 +156,8 @@ func (l *lab) numConns(full int) int {
 	return full
 }
 
-// count returns its first argument in a full run and its second in a -short run.
-func (l *lab) count(full, short int) int {
+// fullOrShort returns its first argument in a full run and its second in a -short run.
+func (l *lab) fullOrShort(full, short int) int {
 	if l.short {
 		return short
 	}

@@ -54,7 +54,7 @@ func peers(ctx context.Context, o options, w io.Writer) (err error) {
 	if missing != nil {
 		fmt.Fprintf(w, "skipped: %v\n", missing)
 	}
-	g := &board{lab: l, servers: servers, seed: uint64(time.Now().UnixNano())}
+	g := &scoreboard{lab: l, servers: servers, seed: uint64(time.Now().UnixNano())}
 	if err := g.runAll(ctx); err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey/bench"
 )
 
-func filled(rates map[string][]float64) *board {
-	b := &board{lab: &lab{}, servers: map[string]*server{"smtp-sink": {}, "covey": {}}}
+func filled(rates map[string][]float64) *scoreboard {
+	b := &scoreboard{lab: &lab{}, servers: map[string]*server{"smtp-sink": {}, "covey": {}}}
 	for name, list := range rates {
 		for i, r := range list {
 			res := &bench.Result{Rate: r, Server: &bench.ServerUse{CPUMicros: 10 * r}}

@@ -18,7 +18,7 @@ var accountsRow = row{
 // runAccounts keeps two nodes running and sends mail to them alternately. Recipients are spread
 // over all accounts, so with a million accounts almost every message is the first in its mailbox.
 func runAccounts(ctx context.Context, l *lab) ([]figure, error) {
-	many, few := l.count(1_000_000, 2000), l.count(1000, 100)
+	many, few := l.fullOrShort(1_000_000, 2000), l.fullOrShort(1000, 100)
 	var loads []bench.Config
 	var importSeconds, resident float64
 	for _, n := range []int{few, many} {

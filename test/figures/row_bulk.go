@@ -42,7 +42,7 @@ func runBulk(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &bulkTest{lab: l, node: n.node, size: l.count(200_000, 2500), user: n.sender, neighbor: near}
+	t := &bulkTest{lab: l, node: n.node, size: l.fullOrShort(200_000, 2500), user: n.sender, neighbor: near}
 	c, err := t.imap(t.user)
 	if err != nil {
 		return nil, err

@@ -41,17 +41,17 @@ type dayTest struct {
 
 // Each account keeps enough messages for two POP3 sessions to delete, even if no new mail arrives.
 const (
-	dayKept     = 40 // messages that an account keeps
-	dayHoarded  = 96 // messages that every fourth account (dayHoarders) keeps instead
-	dayHoarders = 4
+	dayKept       = 40 // messages that an account keeps
+	dayKeptLarge  = 96 // messages that every fourth account (dayLargeEvery) keeps instead
+	dayLargeEvery = 4
 
-	dayReaders = 16   // concurrent POP3 sessions
-	dayDeleted = 16   // messages deleted per session
-	daySlack   = 1024 // how many messages the deliveries may be ahead of the deletions
+	dayPOP3Conns  = 16   // concurrent POP3 sessions
+	dayDeleted    = 16   // messages deleted per session
+	dayMaxBacklog = 1024 // how many messages the deliveries may be ahead of the deletions
 )
 
 func runDay(ctx context.Context, l *lab) ([]figure, error) {
-	t := &dayTest{lab: l, accounts: l.count(3200, 64), phase: l.loadDuration(time.Minute, time.Second), undeleted: make(chan struct{}, daySlack)}
+	t := &dayTest{lab: l, accounts: l.fullOrShort(3200, 64), phase: l.loadDuration(time.Minute, time.Second), undeleted: make(chan struct{}, dayMaxBacklog)}
 	var err error
 	if t.node, err = l.covey(ctx, thirdparty.Accounts("user", t.accounts)); err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func runDay(ctx context.Context, l *lab) ([]figure, error) {
 // fill delivers each account's initial mail and logs each account in once, so that first-login
 // costs are not measured.
 func (t *dayTest) fill(ctx context.Context) error {
-	for _, part := range []struct{ accounts, each int }{{t.accounts, dayKept}, {t.accounts / dayHoarders, dayHoarded - dayKept}} {
+	for _, part := range []struct{ accounts, each int }{{t.accounts, dayKept}, {t.accounts / dayLargeEvery, dayKeptLarge - dayKept}} {
 		cfg := t.intake(t.node, part.accounts)
 		cfg.Count = int64(part.accounts * part.each)
 		if _, err := t.load(ctx, cfg); err != nil {
@@ -127,7 +127,7 @@ func (t *dayTest) baseline(ctx context.Context) (intake, deletion float64, err e
 // reading their mail on another device.
 func (t *dayTest) discarding() bench.Config {
 	return bench.Config{
-		Protocol: bench.POP3, Addr: t.node.Addr["pop3"], Conns: dayReaders, Retrieve: -1, Discard: dayDeleted,
+		Protocol: bench.POP3, Addr: t.node.Addr["pop3"], Conns: dayPOP3Conns, Retrieve: -1, Discard: dayDeleted,
 		Users: t.accounts, UserPattern: thirdparty.Pattern,
 	}
 }
@@ -140,7 +140,7 @@ func (t *dayTest) reading() bench.Config {
 }
 
 // turnover delivers and deletes at equal rates, and measures the second half of the run.
-func (t *dayTest) turnover(ctx context.Context, deletion bench.Config) (m dayMeasure, err error) {
+func (t *dayTest) turnover(ctx context.Context, deletion bench.Config) (m dayResult, err error) {
 	delivery := t.intake(t.node, t.accounts)
 	delivery.Pace, deletion.Pace = t.mayDeliver, t.mayDelete
 	for _, cfg := range []*bench.Config{&delivery, &deletion} {
@@ -183,8 +183,8 @@ func (t *dayTest) mayDelete(ctx context.Context) error {
 	return nil
 }
 
-// A dayMeasure holds the measurements taken after the warm-up.
-type dayMeasure struct {
+// A dayResult holds the measurements taken after the warm-up.
+type dayResult struct {
 	rate    float64 // messages delivered per second
 	disk    float64 // highest ratio of data directory size to live bytes
 	live    float64 // lowest number of live bytes
@@ -194,7 +194,7 @@ type dayMeasure struct {
 }
 
 // watch waits for the warm-up to end and then takes a sample every second.
-func (t *dayTest) watch(ctx context.Context) (m dayMeasure, err error) {
+func (t *dayTest) watch(ctx context.Context) (m dayResult, err error) {
 	if err := pause(ctx, t.phase); err != nil {
 		return m, err
 	}
@@ -221,7 +221,7 @@ func (t *dayTest) watch(ctx context.Context) (m dayMeasure, err error) {
 }
 
 // sample records the current disk usage and live bytes.
-func (t *dayTest) sample(ctx context.Context, c *admin.Client, m *dayMeasure) error {
+func (t *dayTest) sample(ctx context.Context, c *admin.Client, m *dayResult) error {
 	status, err := admin.Call[admin.Status](ctx, c, admin.NodeStatus, admin.Empty{})
 	if err != nil {
 		return err

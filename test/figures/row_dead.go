@@ -40,7 +40,7 @@ func runDead(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	count, backlog := l.count(20_000, 200), l.count(100_000, 500)/outboundUsers
+	count, backlog := l.fullOrShort(20_000, 200), l.fullOrShort(100_000, 500)/outboundUsers
 	rates := func() (float64, error) {
 		var list []float64
 		for range l.numRounds(3) {

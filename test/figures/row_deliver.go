@@ -38,7 +38,7 @@ func runDeliver(ctx context.Context, l *lab) ([]figure, error) {
 	const head = "From: sender@elsewhere.example\nSubject: a message\n\n"
 	text := head + strings.Repeat(strings.Repeat("x", 63)+"\n", (deliverSize-len(head))/64)
 	var delivered, forked []float64
-	for range l.count(1000, 20) {
+	for range l.fullOrShort(1000, 20) {
 		deliverMS, err1 := timed(ctx, text, agent, "--data", s.Dir, "-f", "sender@elsewhere.example", "-d", accounts[0].Address)
 		trueMS, err2 := timed(ctx, text, "/bin/true")
 		if err := errors.Join(err1, err2); err != nil {

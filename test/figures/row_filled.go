@@ -41,14 +41,14 @@ func (s *filledStore) manifest() string { return filepath.Join(s.dir, "filled.js
 
 // fill returns the filled store, first adding messages if it has too few.
 func (l *lab) fill(ctx context.Context) (*filledStore, error) {
-	s := &filledStore{dir: l.filled, Accounts: l.count(filledAccounts, shortAccounts), Size: messageSize}
+	s := &filledStore{dir: l.filled, Accounts: l.fullOrShort(filledAccounts, shortAccounts), Size: messageSize}
 	if s.dir == "" {
 		s.dir = filepath.Join(filepath.Dir(l.dir), "filled") // removed at the end of the run
 	}
 	if err := s.open(); err != nil {
 		return nil, err
 	}
-	missing := int64(l.count(filledMessages, shortMessages)) - s.Messages
+	missing := int64(l.fullOrShort(filledMessages, shortMessages)) - s.Messages
 	if missing <= 0 {
 		return s, nil
 	}
@@ -190,7 +190,7 @@ func (l *lab) numRounds(full int) int {
 	if l.rounds > 0 {
 		return l.rounds
 	}
-	return l.count(full, 1)
+	return l.fullOrShort(full, 1)
 }
 
 func median(values []float64) float64 {

@@ -194,8 +194,8 @@ func TestPick(t *testing.T) {
 }
 
 func TestNeighbourFigures(t *testing.T) {
-	idle := quiet{delivery: []float64{1, 2, 3}, fetch: []float64{1}}
-	same := quiet{delivery: []float64{30, 2, 18}, fetch: []float64{11}}
+	idle := quietLatencies{delivery: []float64{1, 2, 3}, fetch: []float64{1}}
+	same := quietLatencies{delivery: []float64{30, 2, 18}, fetch: []float64{11}}
 	list := neighborFigures(idle, same, idle, []float64{5})
 	if list[0].Value != 9 || list[0].verdict() != "met" || list[1].Value != 11 || list[1].verdict() != "missed" {
 		t.Errorf("%+v", list[:2])

@@ -27,10 +27,10 @@ var idleRow = row{
 // The Go runtime collects garbage at least every two minutes, so memory usage counts as settled
 // once it has not dropped for slightly longer than that.
 const (
-	idleMail      = 10 // messages in each mailbox
-	settledAfter  = 130 * time.Second
-	maxSettleWait = 10 * time.Minute
-	idleOpens     = 32 // sessions opened concurrently
+	idleMail        = 10 // messages in each mailbox
+	settledAfter    = 130 * time.Second
+	maxSettleWait   = 10 * time.Minute
+	idleConcurrency = 32 // sessions opened concurrently
 )
 
 // An idleTest holds one session per account.
@@ -44,7 +44,7 @@ type idleTest struct {
 // runIdle restarts the node after filling the mailboxes, so that memory cached during delivery does
 // not hide the cost of the sessions.
 func runIdle(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := thirdparty.Accounts("user", l.numConns(l.count(2000, 100)))
+	accounts := thirdparty.Accounts("user", l.numConns(l.fullOrShort(2000, 100)))
 	t := &idleTest{lab: l, sessions: make([]*imapclient.Client, len(accounts)), compressed: make([]net.Conn, len(accounts))}
 	if err := t.fillAndRestart(ctx, accounts); err != nil {
 		return nil, err
@@ -131,13 +131,13 @@ func (t *idleTest) settle(ctx context.Context) (float64, error) {
 	return lowest, nil
 }
 
-// forEach calls do for every session, idleOpens at a time.
+// forEach calls do for every session, idleConcurrency at a time.
 func (t *idleTest) forEach(do func(i int) error) error {
 	var wg sync.WaitGroup
-	errs := make([]error, idleOpens)
-	for w := range idleOpens {
+	errs := make([]error, idleConcurrency)
+	for w := range idleConcurrency {
 		wg.Go(func() {
-			for i := w; i < len(t.sessions) && errs[w] == nil; i += idleOpens {
+			for i := w; i < len(t.sessions) && errs[w] == nil; i += idleConcurrency {
 				errs[w] = do(i)
 			}
 		})

@@ -12,7 +12,7 @@ import (
 func TestEachSessionOnce(t *testing.T) {
 	var mu sync.Mutex // guards seen
 	seen := make(map[int]int)
-	l := &idleTest{sessions: make([]*imapclient.Client, 3*idleOpens+1)}
+	l := &idleTest{sessions: make([]*imapclient.Client, 3*idleConcurrency+1)}
 	err := l.forEach(func(i int) error {
 		mu.Lock()
 		defer mu.Unlock()
@@ -26,7 +26,7 @@ func TestEachSessionOnce(t *testing.T) {
 		t.Errorf("error %v, want that of the fifth", err)
 	}
 	// What comes after the fifth in its turn is not begun.
-	if len(seen) != len(l.sessions)-2 || seen[5+idleOpens] != 0 {
+	if len(seen) != len(l.sessions)-2 || seen[5+idleConcurrency] != 0 {
 		t.Errorf("%d of %d sessions", len(seen), len(l.sessions))
 	}
 	for i, n := range seen {

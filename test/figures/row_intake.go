@@ -19,7 +19,7 @@ func runIntake(ctx context.Context, l *lab) ([]figure, error) {
 	if l.older == "" {
 		return nil, errors.New("specify an older covey binary with -older FILE")
 	}
-	accounts := thirdparty.Accounts("user", l.count(1000, 20))
+	accounts := thirdparty.Accounts("user", l.fullOrShort(1000, 20))
 	var loads []bench.Config
 	for _, bin := range []string{l.bin, l.older} {
 		variant := *l

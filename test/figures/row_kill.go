@@ -40,7 +40,7 @@ const (
 )
 
 func runKill(ctx context.Context, l *lab) ([]figure, error) {
-	t := &killTest{users: l.count(320, 96), failed: make(failures)}
+	t := &killTest{users: l.fullOrShort(320, 96), failed: make(failures)}
 	var err error
 	if t.cluster, err = l.newCluster(ctx, clusterConfig{users: t.users}); err != nil {
 		return nil, err
@@ -164,15 +164,15 @@ func (t *killTest) recordDetection(victim int, killed time.Time) {
 		if i == victim {
 			continue
 		}
-		if at, ok := deathIn(m.node.Log(), t.nodes[victim].id, killed); ok {
+		if at, ok := declaredDeadAt(m.node.Log(), t.nodes[victim].id, killed); ok {
 			t.detected = append(t.detected, at.Sub(killed).Seconds())
 		}
 	}
 }
 
-// deathIn returns when the log first declared the node dead, ignoring entries before the given
+// declaredDeadAt returns when the log first declared the node dead, ignoring entries before the given
 // time.
-func deathIn(log, id string, after time.Time) (time.Time, bool) {
+func declaredDeadAt(log, id string, after time.Time) (time.Time, bool) {
 	for line := range strings.Lines(log) {
 		if !strings.Contains(line, `msg="member changed"`) || !strings.Contains(line, "member="+id+" ") || !strings.Contains(line, "state=dead") {
 			continue
@@ -220,7 +220,7 @@ type restartTest struct {
 }
 
 func runRestart(ctx context.Context, l *lab) ([]figure, error) {
-	users := l.count(320, 96)
+	users := l.fullOrShort(320, 96)
 	c, err := l.newCluster(ctx, clusterConfig{users: users})
 	if err != nil {
 		return nil, err

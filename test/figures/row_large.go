@@ -38,7 +38,7 @@ type largeTest struct {
 }
 
 func runLarge(ctx context.Context, l *lab) ([]figure, error) {
-	t := &largeTest{lab: l, count: l.count(2048, 64), file: filepath.Join(l.dir, "text"), rates: make(map[string][]float64)}
+	t := &largeTest{lab: l, count: l.fullOrShort(2048, 64), file: filepath.Join(l.dir, "text"), rates: make(map[string][]float64)}
 	if err := writeText(t.file, t.count*largeSize); err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func runLarge(ctx context.Context, l *lab) ([]figure, error) {
 	if t.discard, err = l.discarding(ctx); err != nil {
 		return nil, err
 	}
-	if t.covey, err = l.covey(ctx, thirdparty.Accounts("user", l.count(1000, 100))); err != nil {
+	if t.covey, err = l.covey(ctx, thirdparty.Accounts("user", l.fullOrShort(1000, 100))); err != nil {
 		return nil, err
 	}
 	for range l.numRounds(3) {
@@ -78,7 +78,7 @@ func (t *largeTest) figures() []figure {
 func (t *largeTest) send(ctx context.Context, s *server) error {
 	res, err := t.load(ctx, bench.Config{
 		Protocol: bench.SMTP, Addr: s.Addr["smtp"], Conns: t.numConns(16), Count: int64(t.count), Size: largeSize,
-		Users: t.lab.count(1000, 100), UserPattern: thirdparty.Pattern, Seed: uint64(time.Now().UnixNano()),
+		Users: t.lab.fullOrShort(1000, 100), UserPattern: thirdparty.Pattern, Seed: uint64(time.Now().UnixNano()),
 	})
 	if err != nil {
 		return err

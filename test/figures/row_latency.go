@@ -23,7 +23,7 @@ const (
 )
 
 func runLatency(ctx context.Context, l *lab) ([]figure, error) {
-	users := l.count(1000, 100)
+	users := l.fullOrShort(1000, 100)
 	s, err := l.covey(ctx, thirdparty.Accounts("user", users))
 	if err != nil {
 		return nil, err

@@ -31,14 +31,14 @@ const (
 )
 
 func runList(ctx context.Context, l *lab) ([]figure, error) {
-	n := l.count(100_000, 1000)
-	accounts := thirdparty.Accounts("user", l.count(1000, 20))
+	n := l.fullOrShort(100_000, 1000)
+	accounts := thirdparty.Accounts("user", l.fullOrShort(1000, 20))
 	s, err := l.covey(ctx, accounts, "COVEY_LISTEN_HTTPS=127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 	l.logf("filling a mailbox with %d messages", n)
-	if err := errors.Join(fillMailbox(s, "INBOX", n-1, sortGroup, threadMessage), fillMailbox(s, "INBOX", 1, 1, largeMessage)); err != nil {
+	if err := errors.Join(fillMailbox(s, "INBOX", n-1, appendBatch, threadMessage), fillMailbox(s, "INBOX", 1, 1, largeMessage)); err != nil {
 		return nil, err
 	}
 	base := "https://" + s.node.Addr("https")

@@ -26,7 +26,7 @@ var locateRow = row{
 const locateInterval = 2 * time.Millisecond
 
 func runLocate(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := thirdparty.Accounts("user", l.count(1000, 20))
+	accounts := thirdparty.Accounts("user", l.fullOrShort(1000, 20))
 	at := "unix:" + filepath.Join(l.dir, "socketmap.sock")
 	s, err := l.covey(ctx, accounts, "COVEY_LISTEN_SOCKETMAP="+at)
 	if err != nil {

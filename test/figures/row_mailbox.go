@@ -23,7 +23,7 @@ type mailboxTest struct {
 }
 
 func runMailbox(ctx context.Context, l *lab) ([]figure, error) {
-	t := &mailboxTest{lab: l, size: [2]int{l.count(100_000, 500), l.count(1000, 50)}}
+	t := &mailboxTest{lab: l, size: [2]int{l.fullOrShort(100_000, 500), l.fullOrShort(1000, 50)}}
 	var err error
 	if t.node, err = l.covey(ctx, thirdparty.Accounts("user", len(t.size))); err != nil {
 		return nil, err

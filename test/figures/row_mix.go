@@ -24,9 +24,9 @@ var mixRow = row{
 // same compression, the faster one gets proportionally more mailboxes.
 const mixCompression, mixUsers = 50, 6000
 
-// mixFirst is the starting load of the search, as a multiple of the profile's load. It is 3,000
+// mixStartLoad is the starting load of the search, as a multiple of the profile's load. It is 3,000
 // messages per minute, which is close to the capacity of all the servers tested.
-const mixFirst = 2
+const mixStartLoad = 2
 
 // mixGoal is the target ratio of a node's capacity to that of Postfix with Dovecot.
 const mixGoal = 5
@@ -56,7 +56,7 @@ func (l *lab) benchMix(ctx context.Context, server string, users int) (*bench.Mi
 	if l.short {
 		args = append(args, "--quick")
 	} else {
-		args = append(args, "--capacity", "--users", fmt.Sprint(users), "--load", fmt.Sprint(100*mixFirst), "--compression", fmt.Sprint(mixCompression),
+		args = append(args, "--capacity", "--users", fmt.Sprint(users), "--load", fmt.Sprint(100*mixStartLoad), "--compression", fmt.Sprint(mixCompression),
 			"--probes", "5", "--warmup", "20s", "--measure", l.loadDuration(time.Minute, 0).String(), "--cooldown", "1m")
 	}
 	cmd := exec.CommandContext(ctx, l.bin, args...)
@@ -99,8 +99,8 @@ var clusterMixRow = row{
 func runClusterMix(ctx context.Context, l *lab) ([]figure, error) {
 	var capacities []float64
 	for _, nodes := range []int{1, 3} {
-		users := l.count(3*mixUsers/nodes, 20)
-		load, err := l.mix(ctx, users, mixFirst, func(sink string) (bench.MixConfig, error) {
+		users := l.fullOrShort(3*mixUsers/nodes, 20)
+		load, err := l.mix(ctx, users, mixStartLoad, func(sink string) (bench.MixConfig, error) {
 			c, err := l.newCluster(ctx, clusterConfig{nodes: nodes, users: users, smarthost: sink})
 			if err != nil {
 				return bench.MixConfig{}, err

@@ -54,7 +54,7 @@ func runMTA(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	var coveyRates, peerRates []float64
-	count := l.count(10_000, 200)
+	count := l.fullOrShort(10_000, 200)
 	for range l.numRounds(3) {
 		rate, err := deliveryRate(ctx, front.Addr["smtp"], filepath.Join(peerDir, "postfix"), accounts, count)
 		if err != nil {

@@ -28,8 +28,8 @@ type neighborTest struct {
 	phase  time.Duration
 }
 
-// quiet holds a quiet user's 99th percentile latencies in milliseconds, one per round.
-type quiet struct{ delivery, fetch []float64 }
+// quietLatencies holds a quiet user's 99th percentile latencies in milliseconds, one per round.
+type quietLatencies struct{ delivery, fetch []float64 }
 
 const (
 	quietRate = 10  // deliveries per second, and FETCHes per second
@@ -53,13 +53,13 @@ func runNeighbor(ctx context.Context, l *lab) ([]figure, error) {
 			return nil, err
 		}
 	}
-	var idle, sameShard, otherShard quiet
+	var idle, sameShard, otherShard quietLatencies
 	var sent []float64
 	for range l.numRounds(3) {
 		if err := t.measure(ctx, near, &idle); err != nil {
 			return nil, err
 		}
-		for user, q := range map[string]*quiet{near: &sameShard, far: &otherShard} {
+		for user, q := range map[string]*quietLatencies{near: &sameShard, far: &otherShard} {
 			rate, err := t.measureUnderFlood(ctx, user, q)
 			if err != nil {
 				return nil, err
@@ -70,7 +70,7 @@ func runNeighbor(ctx context.Context, l *lab) ([]figure, error) {
 	return neighborFigures(idle, sameShard, otherShard, sent), nil
 }
 
-func neighborFigures(idle, same, other quiet, sent []float64) []figure {
+func neighborFigures(idle, same, other quietLatencies, sent []float64) []figure {
 	ratio := func(busy, idle []float64) float64 { return median(busy) / median(idle) }
 	return []figure{
 		{Name: "delivery, p99 vs. idle", Value: ratio(same.delivery, idle.delivery), Goal: 10, Most: true, Note: "sender in the same shard"},
@@ -120,7 +120,7 @@ func pick(users []admin.User) (first, near, far string) {
 }
 
 // measure runs the quiet user's deliveries and reads, and adds their latencies to q.
-func (t *neighborTest) measure(ctx context.Context, user string, q *quiet) error {
+func (t *neighborTest) measure(ctx context.Context, user string, q *quietLatencies) error {
 	deliver := t.intake(t.node, 1)
 	deliver.UserPattern, deliver.Seed = user, uint64(time.Now().UnixNano())
 	deliver.Conns, deliver.Rate, deliver.Duration = 1, quietRate, t.phase
@@ -144,7 +144,7 @@ func (t *neighborTest) recordP99(ctx context.Context, cfg bench.Config, p99 *[]f
 }
 
 // measureUnderFlood measures a quiet user's latency during the flood, and returns the flood's rate.
-func (t *neighborTest) measureUnderFlood(ctx context.Context, user string, q *quiet) (rate float64, err error) {
+func (t *neighborTest) measureUnderFlood(ctx context.Context, user string, q *quietLatencies) (rate float64, err error) {
 	const margin = time.Second
 	cfg := t.intake(t.node, 1)
 	cfg.UserPattern, cfg.Seed, cfg.Duration = t.sender, uint64(time.Now().UnixNano()), t.phase+2*margin

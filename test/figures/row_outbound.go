@@ -54,7 +54,7 @@ func runOutbound(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	var coveyRates, peerRates []float64
-	count := l.count(20_000, 200)
+	count := l.fullOrShort(20_000, 200)
 	for range l.numRounds(3) {
 		rate, err := s.relayRate(ctx, front.Addr["smtp"], nil, count/4)
 		if err != nil {
@@ -93,7 +93,7 @@ func runBacklog(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	s := new(sink)
-	count := l.count(1_000_000, 500) / outboundUsers
+	count := l.fullOrShort(1_000_000, 500) / outboundUsers
 	errs := make([]error, outboundUsers)
 	var wg sync.WaitGroup
 	for i := range outboundUsers {

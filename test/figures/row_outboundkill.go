@@ -43,7 +43,7 @@ const (
 )
 
 func runOutboundKill(ctx context.Context, l *lab) ([]figure, error) {
-	t := &outboundKill{sink: &arrivalSink{copies: make(map[string]int)}, users: thirdparty.Accounts("user", l.count(320, 96))}
+	t := &outboundKill{sink: &arrivalSink{copies: make(map[string]int)}, users: thirdparty.Accounts("user", l.fullOrShort(320, 96))}
 	addr, err := t.sink.listen()
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func runOverload(ctx context.Context, l *lab) ([]figure, error) {
 	}
 	defer func(bin string) { l.bin = bin }(l.bin)
 	l.bin = limited
-	users := l.count(320, 96)
+	users := l.fullOrShort(320, 96)
 	c, err := l.newCluster(ctx, clusterConfig{users: users})
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func runOverload(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	storm, err := c.flood(ctx, users, l.numConns(l.count(1500, 200)))
+	storm, err := c.flood(ctx, users, l.numConns(l.fullOrShort(1500, 200)))
 	if err != nil {
 		return nil, err
 	}

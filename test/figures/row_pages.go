@@ -33,7 +33,7 @@ type openPage struct {
 }
 
 func runPages(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := thirdparty.Accounts("user", l.numConns(l.count(1000, 20)))
+	accounts := thirdparty.Accounts("user", l.numConns(l.fullOrShort(1000, 20)))
 	t := &idleTest{lab: l}
 	if err := t.fillAndRestart(ctx, accounts, "COVEY_LISTEN_HTTPS=127.0.0.1:0"); err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func runPages(ctx context.Context, l *lab) ([]figure, error) {
 		}
 	}
 	var shown []float64
-	for i := range l.count(200, 5) {
+	for i := range l.fullOrShort(200, 5) {
 		at := i % len(pages)
 		took, err := t.timeToShow(pages[at], accounts[at].Address, fmt.Sprintf("news %d", i))
 		if err != nil {

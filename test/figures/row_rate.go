@@ -18,7 +18,7 @@ var rateRow = row{
 // runRate keeps all three clusters running and sends mail to one at a time. Idle ones use little
 // CPU.
 func runRate(ctx context.Context, l *lab) ([]figure, error) {
-	users := l.count(1000, 100)
+	users := l.fullOrShort(1000, 100)
 	clusters := []clusterConfig{{nodes: 1, shards: 16}, {nodes: 3, shards: 16}, {nodes: 3, shards: 1}}
 	loads := make([]bench.Config, len(clusters))
 	for i, cfg := range clusters {
@@ -61,7 +61,7 @@ const (
 // runRemote sends all mail through one node, alternating between users on shards that the node
 // leads and users on other shards.
 func runRemote(ctx context.Context, l *lab) ([]figure, error) {
-	users := l.count(320, 96)
+	users := l.fullOrShort(320, 96)
 	c, err := l.newCluster(ctx, clusterConfig{users: users, replicas: 1})
 	if err != nil {
 		return nil, err

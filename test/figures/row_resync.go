@@ -22,7 +22,7 @@ func runResync(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	sizes := map[string]int{"INBOX": l.count(100_000, 1000), "Small": l.count(1000, 100)}
+	sizes := map[string]int{"INBOX": l.fullOrShort(100_000, 1000), "Small": l.fullOrShort(1000, 100)}
 	c, err := dialRaw(s)
 	if err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func runResync(ctx context.Context, l *lab) ([]figure, error) {
 	took := map[string][]float64{}
 	for mailbox, n := range sizes {
 		l.logf("filling %s with %d messages", mailbox, n)
-		if err := fillMailbox(s, mailbox, n, sortGroup, threadMessage); err != nil {
+		if err := fillMailbox(s, mailbox, n, appendBatch, threadMessage); err != nil {
 			return nil, err
 		}
 	}

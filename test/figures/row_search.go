@@ -21,17 +21,17 @@ var searchRow = row{
 	run:  runSearch,
 }
 
-const searchFiller = 20 // messages per APPEND
+const searchBatch = 20 // messages per APPEND
 
 func runSearch(ctx context.Context, l *lab) ([]figure, error) {
-	n := l.count(100_000, 1500) // a mailbox needs at least 1,000 messages to be indexed
+	n := l.fullOrShort(100_000, 1500) // a mailbox needs at least 1,000 messages to be indexed
 	s, err := l.covey(ctx, thirdparty.Accounts("user", 1))
 	if err != nil {
 		return nil, err
 	}
 	l.logf("filling a mailbox with %d messages", n)
 	corpus := prose.New()
-	if err := fillMailbox(s, "INBOX", n, searchFiller, corpus.Message); err != nil {
+	if err := fillMailbox(s, "INBOX", n, searchBatch, corpus.Message); err != nil {
 		return nil, err
 	}
 	c, err := dialRaw(s)
@@ -153,8 +153,8 @@ func cpuTime(pid int) (time.Duration, error) {
 // fillMailbox appends n messages to a mailbox of the first account, in batches of the given size.
 func fillMailbox(s *server, mailbox string, n, group int, message func(i int) string) error {
 	var wg sync.WaitGroup
-	errs := make([]error, sortFillers)
-	for w := range sortFillers {
+	errs := make([]error, fillConns)
+	for w := range fillConns {
 		wg.Go(func() {
 			c, err := dialRaw(s)
 			if err != nil {
@@ -162,7 +162,7 @@ func fillMailbox(s *server, mailbox string, n, group int, message func(i int) st
 				return
 			}
 			defer c.conn.Close()
-			for i := w * group; i < n && errs[w] == nil; i += sortFillers * group {
+			for i := w * group; i < n && errs[w] == nil; i += fillConns * group {
 				var command strings.Builder
 				command.WriteString("APPEND " + mailbox)
 				for k := i; k < min(i+group, n); k++ {

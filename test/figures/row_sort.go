@@ -22,8 +22,8 @@ var sortRow = row{
 }
 
 const (
-	sortFillers = 8   // connections that fill the mailbox
-	sortGroup   = 100 // messages per APPEND
+	fillConns   = 8   // connections that fill the mailbox
+	appendBatch = 100 // messages per APPEND
 )
 
 // sortCommands lists the commands to measure and their goals in milliseconds.
@@ -38,13 +38,13 @@ var sortCommands = []struct {
 }
 
 func runSort(ctx context.Context, l *lab) ([]figure, error) {
-	n := l.count(100_000, 1000)
+	n := l.fullOrShort(100_000, 1000)
 	s, err := l.covey(ctx, thirdparty.Accounts("user", 1))
 	if err != nil {
 		return nil, err
 	}
 	l.logf("filling a mailbox with %d messages", n)
-	if err := fillMailbox(s, "INBOX", n, sortGroup, threadMessage); err != nil {
+	if err := fillMailbox(s, "INBOX", n, appendBatch, threadMessage); err != nil {
 		return nil, err
 	}
 	s.Stop() // so that cached memory does not hide what the commands allocate

@@ -22,7 +22,7 @@ var sqlLogonRow = row{
 // runSQLLogon keeps two nodes with the same accounts running and tests them alternately. Each
 // session logs in via POP3 and quits. The test runs longer than the TTL of cached SQL results.
 func runSQLLogon(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := thirdparty.Accounts("user", l.count(1000, 100))
+	accounts := thirdparty.Accounts("user", l.fullOrShort(1000, 100))
 	builtin, err := l.covey(ctx, accounts)
 	if err != nil {
 		return nil, err

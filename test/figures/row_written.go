@@ -22,7 +22,7 @@ var writtenRow = row{
 }
 
 func runWritten(ctx context.Context, l *lab) ([]figure, error) {
-	accounts := thirdparty.Accounts("user", l.count(50_000, 100))
+	accounts := thirdparty.Accounts("user", l.fullOrShort(50_000, 100))
 	covey, err := l.covey(ctx, accounts)
 	if err != nil {
 		return nil, err

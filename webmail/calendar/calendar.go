@@ -84,8 +84,8 @@ func (e *Event) Cancelled() bool { return e.Method == "CANCEL" || e.Status == "C
 // that was merely resent, perhaps with other guests, does not supersede the original. A
 // cancellation may have the same sequence number as the version that it cancels.
 func (e *Event) Overtakes(old *Event) bool {
-	organizers := e.Method == "REQUEST" || e.Method == "CANCEL" || e.Method == "PUBLISH"
-	if !organizers || e.UID == "" || e.UID != old.UID || !strings.EqualFold(e.Organizer.Address, old.Organizer.Address) {
+	fromOrganizer := e.Method == "REQUEST" || e.Method == "CANCEL" || e.Method == "PUBLISH"
+	if !fromOrganizer || e.UID == "" || e.UID != old.UID || !strings.EqualFold(e.Organizer.Address, old.Organizer.Address) {
 		return false
 	}
 	if e.Instance != old.Instance && e.Instance != "" && old.Instance != "" {

@@ -108,7 +108,7 @@ func TestNamedZone(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	for outlook, name := range windows {
+	for outlook, name := range windowsZones {
 		if loadZone(name) == nil {
 			t.Errorf("%s: there is no %s", outlook, name)
 		}

@@ -248,7 +248,7 @@ func (p *parser) time(prop property) (t time.Time, day, floating, ok bool) {
 		return t.Add(-z.offset(t)), false, false, true
 	}
 	if loc == nil {
-		loc = loadZone(windows[name])
+		loc = loadZone(windowsZones[name])
 	}
 	if loc == nil {
 		return t, false, true, true

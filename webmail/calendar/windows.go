@@ -1,8 +1,8 @@
 package calendar
 
-// windows maps the time zone names that Outlook uses to IANA names, as in windowsZones.xml from
+// windowsZones maps the time zone names that Outlook uses to IANA names, as in windowsZones.xml from
 // Unicode CLDR. It is needed for files that use these names without defining them.
-var windows = map[string]string{
+var windowsZones = map[string]string{
 	"Afghanistan Standard Time":       "Asia/Kabul",
 	"Alaskan Standard Time":           "America/Anchorage",
 	"Aleutian Standard Time":          "America/Adak",

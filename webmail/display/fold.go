@@ -125,7 +125,7 @@ func (q *quoteFinder) tag() {
 			mark.WriteString(string(key) + "=" + strings.ToLower(string(value)) + " ")
 		}
 	}
-	q.mark(name, mark.String(), outer)
+	q.checkQuoteStart(name, mark.String(), outer)
 }
 
 // nestedStart handles a start tag with the same name as the quote's element. Mail on iOS puts the
@@ -143,9 +143,9 @@ func (q *quoteFinder) nestedStart(name string) {
 	}
 }
 
-// mark checks whether a start tag's attributes identify it as the start of a quote. The outer
+// checkQuoteStart checks whether a start tag's attributes identify it as the start of a quote. The outer
 // parameter is the offset of the div whose first child the element is, or -1.
-func (q *quoteFinder) mark(name, attributes string, outer int) {
+func (q *quoteFinder) checkQuoteStart(name, attributes string, outer int) {
 	has := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(attributes, word) })
 	}

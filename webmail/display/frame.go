@@ -31,26 +31,26 @@ const frameStyle = `html{color:light-dark(#1f2328,#e3e8e5);color-scheme:light;fo
 	`.covey-text blockquote,blockquote[type=cite]{margin:0 0 0 2px;padding:0 0 0 10px;border-left:2px solid #c8ccd1}` +
 	`.covey-signature{color:#656d76}.covey-picture{margin:12px 0}.covey-truncated{font-weight:600}`
 
-// dark is the style for dark mode. It inverts lightness and preserves hues. Images are inverted
+// darkStyle is the style for dark mode. It inverts lightness and preserves hues. Images are inverted
 // again to restore them, except for placeholders that show alt text. The background ends up
 // matching the page.
-const dark = `html{background:#e0e5e3;filter:invert(1) hue-rotate(180deg)}img:not([src="` + blockedImage + `"]){filter:invert(1) hue-rotate(180deg)}`
+const darkStyle = `html{background:#e0e5e3;filter:invert(1) hue-rotate(180deg)}img:not([src="` + blockedImage + `"]){filter:invert(1) hue-rotate(180deg)}`
 
-// ownDark is the dark mode style for a message that has its own dark styles. It inverts nothing.
-const ownDark = `html{color-scheme:dark}`
+// ownDarkStyle is the dark mode style for a message that has its own dark styles. It inverts nothing.
+const ownDarkStyle = `html{color-scheme:dark}`
 
-// measure is the script that reports the document's height to the parent page, and reports it again
+// measureScript is the script that reports the document's height to the parent page, and reports it again
 // whenever the page posts a message. It also scales down a document that is too wide for the frame,
 // as mobile mail clients do. It hides the scrollbar, which would otherwise shrink full-width
 // images: the reported height would then be too small, and the scrollbar would never go away.
-const measure = `(()=>{const e=document.documentElement,b=document.body;let w=0,h=0;e.style.scrollbarWidth="none";const f=()=>{` +
+const measureScript = `(()=>{const e=document.documentElement,b=document.body;let w=0,h=0;e.style.scrollbarWidth="none";const f=()=>{` +
 	`if(w!==innerWidth){w=innerWidth;b.style.zoom=1;if(e.scrollWidth>w)b.style.zoom=Math.max(.4,w/e.scrollWidth)}` +
 	`const n=Math.ceil(e.getBoundingClientRect().height);if(n!==h){h=n;parent.postMessage({height:n},"*")}};` +
 	`new ResizeObserver(f).observe(e);addEventListener("resize",f);addEventListener("load",f);addEventListener("message",()=>{h=0;f()});f()})()`
 
 // measureHash identifies the measure script in the Content-Security-Policy.
 var measureHash = func() string {
-	sum := sha256.Sum256([]byte(measure))
+	sum := sha256.Sum256([]byte(measureScript))
 	return "sha256-" + base64.StdEncoding.EncodeToString(sum[:])
 }()
 
@@ -73,9 +73,9 @@ func Frame(dst io.Writer, s *Shown, src message.Source, o Options) (Report, erro
 		b.w.WriteString(`" target="_blank" rel="noopener noreferrer">View entire message</a></p>`)
 	}
 	if o.Dark != Light {
-		style := dark
+		style := darkStyle
 		if b.report.Dark {
-			style = ownDark
+			style = ownDarkStyle
 		}
 		if o.Dark == AsPreferred {
 			style = "@media(prefers-color-scheme:dark){" + style + "}"
@@ -83,7 +83,7 @@ func Frame(dst io.Writer, s *Shown, src message.Source, o Options) (Report, erro
 		b.w.WriteString("<style>" + style + "</style>")
 	}
 	if o.Measure {
-		b.w.WriteString("<script>" + measure + "</script>")
+		b.w.WriteString("<script>" + measureScript + "</script>")
 	}
 	return b.end()
 }
@@ -169,7 +169,7 @@ func (b *body) html(l Leaf, first bool) {
 	c := newCleaner(b.w, text, o)
 	c.page, c.writeImageURL = first, b.embedNamed
 	if !b.reportOnly && !isForward(b.shown.Header.SubjectText()) {
-		c.fold = findQuote(text)
+		c.collapseAt = findQuote(text)
 	}
 	c.run()
 	b.report.add(c.report)

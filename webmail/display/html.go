@@ -38,7 +38,7 @@ type cleaner struct {
 	// nothing and returns false.
 	writeImageURL func(name string) bool
 	page          bool // this part's html and body attributes apply to the document
-	fold          int  // offset of the quote to collapse, or -1
+	collapseAt    int  // offset of the quote to collapse, or -1
 
 	tags  int
 	attrs []attribute
@@ -48,7 +48,7 @@ type cleaner struct {
 type attribute struct{ name, value string }
 
 func newCleaner(w *bufio.Writer, text string, o Options) *cleaner {
-	c := &cleaner{scanner: newScanner(text), w: w, o: o, fold: -1, open: make(map[string]int)}
+	c := &cleaner{scanner: newScanner(text), w: w, o: o, collapseAt: -1, open: make(map[string]int)}
 	c.writeImageURL = func(name string) bool {
 		url := ""
 		if o.Images != nil {
@@ -84,7 +84,7 @@ func (c *cleaner) run() {
 }
 
 func (c *cleaner) start(t html.TokenType) {
-	if c.from == c.fold {
+	if c.from == c.collapseAt {
 		c.w.WriteString(`<details class="covey-quote"><summary>` + collapsedQuoteLabel + `</summary>`)
 		c.open["details"]++
 	}

@@ -30,7 +30,7 @@ func RichText(rich string) string {
 		case html.StartTagToken:
 			f.start(rich[f.from:f.at])
 		case html.EndTagToken:
-			f.endScript(rich[f.at:])
+			f.endSupSub(rich[f.at:])
 			f.end(rich[f.from:f.at])
 		}
 	}
@@ -76,11 +76,11 @@ type flattener struct {
 	out    bytes.Buffer
 	isData []bool // for the remaining rows; see dataRows
 
-	depth    int  // open elements
-	struckAt int  // depth of the outermost strikethrough element, or 0
-	marked   bool // the opening ~~ has been written, but not the closing one
+	depth       int  // open elements
+	strikeDepth int  // depth of the outermost strikethrough element, or 0
+	strikeOpen  bool // the opening ~~ has been written, but not the closing one
 
-	scripts []script // the open superscripts and subscripts
+	supSubs []supSub // the open superscripts and subscripts
 	lists   numbering
 	label   string // the pending label of a list item
 
@@ -96,11 +96,11 @@ func (f *flattener) text(escaped string) {
 		return
 	}
 	f.writeLabel()
-	if f.struckAt > 0 && !f.marked {
+	if f.strikeDepth > 0 && !f.strikeOpen {
 		f.out.WriteString(strikeMark)
-		f.marked = true
+		f.strikeOpen = true
 	}
-	f.extendScripts(escaped)
+	f.extendSupSubs(escaped)
 	f.out.WriteString(escaped)
 }
 
@@ -109,11 +109,11 @@ func (f *flattener) writeLabel() {
 	f.label = ""
 }
 
-// unmark writes the ~~ that ends any struck-out text. Each line and cell has its own pair.
-func (f *flattener) unmark() {
-	if f.marked {
+// closeStrike writes the ~~ that ends any struck-out text. Each line and cell has its own pair.
+func (f *flattener) closeStrike() {
+	if f.strikeOpen {
 		f.out.WriteString(strikeMark)
-		f.marked = false
+		f.strikeOpen = false
 	}
 }
 
@@ -138,10 +138,10 @@ func (f *flattener) start(tag string) {
 		}
 	}
 	if !isVoid(name) {
-		if f.depth++; struck && f.struckAt == 0 {
-			f.struckAt = f.depth
+		if f.depth++; struck && f.strikeDepth == 0 {
+			f.strikeDepth = f.depth
 		}
-		f.beginScript(name, style)
+		f.beginSupSub(name, style)
 	}
 	switch {
 	case name == "ol", name == "ul":
@@ -190,9 +190,9 @@ func (f *flattener) cell(columns, rows int) {
 func (f *flattener) end(tag string) {
 	b, _ := f.TagName()
 	name := string(b)
-	if f.depth == f.struckAt {
-		f.unmark()
-		f.struckAt = 0
+	if f.depth == f.strikeDepth {
+		f.closeStrike()
+		f.strikeDepth = 0
 	}
 	f.depth--
 	switch name {
@@ -219,7 +219,7 @@ func (f *flattener) end(tag string) {
 func (f *flattener) tag(name, tag string) {
 	breaks := blockBreaks(name) > 0 || name == "br" || name == "td" || name == "th"
 	if breaks {
-		f.unmark()
+		f.closeStrike()
 	}
 	if breaks && f.inRow && name != "tr" {
 		tag = " "

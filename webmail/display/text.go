@@ -25,18 +25,18 @@ func Text(dst io.Writer, src io.Reader, o Options) (Report, error) {
 func writeText(w *bufio.Writer, text string, o Options) (more bool) {
 	lines, more := textLines(text, o)
 	joinQuotes(lines)
-	t := textRenderer{w: w, prefix: o.Letters, fold: lastQuote(lines)}
+	t := textRenderer{w: w, prefix: o.Letters, collapseAt: lastQuote(lines)}
 	t.write(lines)
 	return more
 }
 
 // A textRenderer writes lines of plain text as HTML.
 type textRenderer struct {
-	w         *bufio.Writer
-	prefix    string   // see Options.Letters
-	fold      int      // index of the first line of the quote to collapse, or -1
-	open      []string // the end tags of the open quotes
-	signature bool
+	w          *bufio.Writer
+	prefix     string   // see Options.Letters
+	collapseAt int      // index of the first line of the quote to collapse, or -1
+	open       []string // the end tags of the open quotes
+	signature  bool
 }
 
 // joinQuotes makes an empty line between quoted lines part of the quote.
@@ -111,7 +111,7 @@ func (t *textRenderer) quote(i, depth int, lines []textLine) {
 		}
 		end := "</blockquote></details>"
 		switch {
-		case level == 1 && i == t.fold:
+		case level == 1 && i == t.collapseAt:
 			fmt.Fprintf(t.w, `<details class="covey-quote"><summary>%s</summary>`, countLines(n))
 		case n >= longQuote:
 			fmt.Fprintf(t.w, `<details class="covey-quote" open=""><summary>%s</summary>`, countLines(n))

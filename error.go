@@ -94,11 +94,11 @@ func KindOf(err error) Kind {
 	return Internal
 }
 
-// A Bound is an error message that describes an exceeded limit: what is limited, and the maximum.
-// Unlike other error messages, it may be shown to the client.
+// A Bound is an error message that, unlike others, may be shown to the user. It describes either
+// invalid input or an exceeded limit (hence the name).
 type Bound string
 
-// Boundf formats a Bound like fmt.Sprintf. Wrap the result with Errorf to give it a Kind.
+// Boundf formats a user-visible error message. Wrap the result with Errorf to give it a Kind.
 func Boundf(format string, args ...any) Bound { return Bound(fmt.Sprintf(format, args...)) }
 
 // Error implements error.

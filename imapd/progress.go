@@ -18,7 +18,7 @@ const (
 	// Config.SearchTime. The total includes time spent waiting for other searches.
 	searchDeadlineFactor = 4
 	// hangUpTimeout is how long a search may continue after the client closes its side of the
-	// connection. The client may still want the result, but has usually disconnected.
+	// connection. Such a client may still be waiting for the result, but usually it is gone.
 	hangUpTimeout = 2 * time.Second
 )
 
@@ -30,8 +30,8 @@ type scan struct {
 	remaining uint32 // 0 if unknown
 }
 
-// scan runs a function while holding a slot of the search limiter, for at most Config.SearchTime of
-// running time.
+// scan acquires a search slot and calls the given function. The search may run for at most
+// Config.SearchTime, not counting time spent waiting.
 func (s *session) scan(do func(*scan) error) error {
 	if !s.watched {
 		defer s.watch(s.onHangUp)()

@@ -22,7 +22,7 @@ import (
 )
 
 // An engine is the node's storage layer: the log, the Raft groups that share it, and their state
-// machines. A replica.Host, "the host" below, runs the groups. The zero value can be stopped.
+// machines. A replica.Host (the Raft host) runs the groups. The zero value can be stopped.
 type engine struct {
 	log       *seglog.Log
 	host      *replica.Host
@@ -34,12 +34,12 @@ type engine struct {
 	scrubber  *storage.Scrubber // verifies the message bodies in log
 	quota     *quota.Board
 
-	cancel  context.CancelFunc // nil until the host runs
-	stopped chan struct{}      // closed when the host has stopped
-	err     error              // the host's error; valid once stopped is closed
+	cancel  context.CancelFunc // nil until the Raft host runs
+	stopped chan struct{}      // closed when the Raft host has stopped
+	err     error              // the Raft host's error; valid once stopped is closed
 }
 
-// openEngine opens the log and the state machines, and starts the host, which then owns them.
+// openEngine opens the log and the state machines, and starts the Raft host, which then owns them.
 func (n *Node) openEngine(context.Context) (err error) {
 	e := &n.engine
 	e.stopped = make(chan struct{})
@@ -55,7 +55,7 @@ func (n *Node) openEngine(context.Context) (err error) {
 	n.metrics.MustRegister(m.Collectors()...)
 	e.host, err = replica.New(replica.Config{
 		Node: n.dataDir.ID, Log: e.log, Logger: n.cfg.Logger, Metrics: m, Transport: n.links.Raft(),
-		// These callbacks run only after the host has started or received a message. By then
+		// These callbacks run only after the Raft host has started or received a message. By then
 		// n.member is set.
 		Led:             func(l replica.Leadership) { n.member.Led(l) },
 		Unknown:         func(covey.ShardID, covey.NodeID) { n.member.LookSoon() },
@@ -80,7 +80,7 @@ func (n *Node) openEngine(context.Context) (err error) {
 		Folder: n.dataDir, Links: n.links, Host: e.host, Replicas: e.replicas, Directory: e.directory, State: e.state, Table: n.table,
 		Quota: e.quota, Load: n.load, Stopped: e.stopped, LeaderChanged: n.leaderChanged, Logger: n.cfg.Logger, Metrics: n.metrics,
 	})
-	n.member.Answer()
+	n.member.Answer() // registers the handlers for peer requests
 	e.run()
 	return nil
 }
@@ -203,7 +203,7 @@ func (e *engine) run() {
 	}()
 }
 
-// stop stops the host, which closes the state machines, and waits for it.
+// stop stops the Raft host, which closes the state machines, and waits for it.
 func (e *engine) stop() error {
 	switch {
 	case e.cancel != nil:
@@ -211,7 +211,7 @@ func (e *engine) stop() error {
 		<-e.stopped
 		return e.err
 	case e.host != nil:
-		// Startup failed before the host ran. Run still closes the state machines.
+		// Startup failed early. Call Run with a canceled context so that it closes the state machines.
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
 		return e.host.Run(ctx)

@@ -39,7 +39,7 @@ func TestWebInvitation(t *testing.T) {
 
 	answer := page.form(t, "invitation")
 	for range 2 { // the button, again
-		alice.post("/invitation", again(answer, "do", "yes")).expect(t, "Your response was sent.", "You responded Yes.", ">Maybe<", "I will attend.").without(t, ">Yes<")
+		alice.post("/invitation", again(answer, "do", "yes")).expect(t, "Your response was sent.", "Your response: Yes.", ">Maybe<", "I will attend.").without(t, ">Yes<")
 	}
 	alice.get("/?folder=Drafts").expect(t, "No messages in Drafts.")
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1", "I will attend.")
@@ -49,7 +49,7 @@ func TestWebInvitation(t *testing.T) {
 		"Content-Type: multipart/alternative;", "Content-Type: text/calendar; method=REPLY;", "\r\nMETHOD:REPLY\r\n", "\r\nUID:sail@example.org\r\n", "\r\nSEQUENCE:3\r\n",
 		"\r\nDTSTART;VALUE=DATE:20260303\r\n", "\r\nORGANIZER;CN=Bob:mailto:bob@example.org\r\n", "\r\nATTENDEE;PARTSTAT=ACCEPTED:mailto:alice+boats@example.org\r\nEND:VEVENT\r\n")
 
-	alice.post("/invitation", again(answer, "do", "no")).expect(t, "Your response was sent.", "You responded No.", ">Yes<")
+	alice.post("/invitation", again(answer, "do", "no")).expect(t, "Your response was sent.", "Your response: No.", ">Yes<")
 	bob.get("/").expect(t, "1–2 of 2", "I will not attend.")
 	d.say("f NOOP", "f OK", "f SEARCH KEYWORD $Declined UNKEYWORD $Accepted ANSWERED", "* SEARCH 1")
 
@@ -192,7 +192,7 @@ func TestWebInvitationFromElsewhere(t *testing.T) {
 	keep(t, imap(t, n, "imap"), "INBOX", invitation("REQUEST", "ORGANIZER:mailto:"+carol, "ATTENDEE:mailto:sales@example.org"))
 	alice := browse(t, n, "http")
 	answer := alice.get(alice.logIn("alice@example.org", "secret").link(t, "/message")).form(t, "invitation")
-	alice.post("/invitation", again(answer, "do", "maybe")).expect(t, "Your response was sent.", "You responded Maybe.").without(t, `data-seconds="`)
+	alice.post("/invitation", again(answer, "do", "maybe")).expect(t, "Your response was sent.", "Your response: Maybe.").without(t, `data-seconds="`)
 	alice.get("/?folder=Sent").expect(t, "1–1 of 1")
 	waitFor(t, "the answer is there", func() bool {
 		return server.Copies(carol, "\r\nATTENDEE;PARTSTAT=TENTATIVE:mailto:sales@example.org\r\n") == 1

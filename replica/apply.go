@@ -16,7 +16,7 @@ import (
 type task struct {
 	entries    []*raftpb.Entry
 	responses  []*raftpb.Message // for the core, after the entries are applied
-	checkpoint func(error)       // request to make a checkpoint; called with the result
+	checkpoint func(error)       // request to run a checkpoint; called with the result
 	confIndex  uint64            // index of the membership: set by entries, or required of a snapshot
 	conf       *raftpb.ConfState // the new membership, if entries changed it
 	offer      bool              // open a snapshot for followers

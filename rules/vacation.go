@@ -46,15 +46,15 @@ func (v *Vacation) Check() error {
 	case len(v.Subject) > MaxReplySubject:
 		return covey.Errorf(covey.TooBig, "%w", tooLong("the subject", MaxReplySubject))
 	case !v.From.IsZero() && !v.Until.IsZero() && !v.From.Before(v.Until):
-		return covey.Errorf(covey.Invalid, "%w", covey.Boundf("the last day is before the first"))
+		return covey.Errorf(covey.Invalid, "%w", covey.Boundf("the last day cannot be earlier than the first day"))
 	}
 	return nil
 }
 
 // tooLong returns the error for a text that exceeds its limit. Limits are in bytes rather than
-// characters, because earlier versions treat a record with a longer text as corrupt.
+// characters, because older Covey versions treat a record that exceeds them as corrupt.
 func tooLong(what string, limit int) error {
-	return covey.Boundf("%s is too long: the limit is %d bytes (accented and non-Latin characters count as two to four)", what, limit)
+	return covey.Boundf("%s is too long: the limit is %d bytes (an accented or non-Latin character takes 2 to 4 bytes)", what, limit)
 }
 
 const vacationVersion = 1

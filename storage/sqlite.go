@@ -10,7 +10,7 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
-	lately "github.com/covey-mail/covey/internal/recent"
+	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/internal/snapshot"
 	"github.com/covey-mail/covey/internal/sqlitefile"
 	"github.com/covey-mail/covey/storage/seglog"
@@ -60,10 +60,10 @@ func openMachine(cfg Config) (*machine, error) {
 	return m, nil
 }
 
-// A database implements tables in SQLite and caches the rows of active accounts and mailboxes.
-// Mailbox counters are written at commit, and new accounts and mailboxes are written in batches.
-// Everything else is written immediately, within a transaction that stays open until the next
-// commit.
+// database is the SQLite implementation of the tables interface. It caches the rows of active
+// accounts and mailboxes. Mailbox counters are written at commit, and new accounts and mailboxes
+// are written in batches. Everything else is written immediately, within a transaction that stays
+// open until the next commit.
 type database struct {
 	conn         *sqlite.Conn
 	source       *snapshot.Source // for snapshots
@@ -73,7 +73,7 @@ type database struct {
 	err          error         // the first error
 	writing      bool          // a transaction is open
 	noSpill      bool          // the transaction must not write to disk before it commits
-	unsynced     bool          // an I/O error occurred, so the WAL may not be on disk even if a later fsync succeeds
+	unsynced     bool          // after an I/O error, a successful fsync no longer proves that the WAL is on disk
 	frames       int           // pages in the WAL after the last commit
 	saved        meta          // as last written to the database
 	total        outgoingTotal // as last written to the database
@@ -83,8 +83,8 @@ type database struct {
 	boxes       map[covey.MailboxID]*mailbox
 	byName      map[nameKey]*mailbox
 	lastMiss    nameKey // negative cache: the last name that was not found
-	rowCache    *lately.Map[rowKey, cachedRow]
-	extentCache *lately.Map[covey.BodyID, []seglog.Extent] // locations of bodies that have a single extent
+	rowCache    *recent.Map[rowKey, cachedRow]
+	extentCache *recent.Map[covey.BodyID, []seglog.Extent] // locations of bodies that have a single extent
 	dirty       []*mailbox                                 // mailboxes whose counters may be unwritten; see mailbox.dirty
 	pending     pendingRows
 
@@ -120,8 +120,8 @@ func openDatabase(cfg Config) (*database, error) {
 		accounts:      map[covey.AccountID]*account{},
 		boxes:         map[covey.MailboxID]*mailbox{},
 		byName:        map[nameKey]*mailbox{},
-		rowCache:      lately.New[rowKey, cachedRow](maxCachedRows),
-		extentCache:   lately.New[covey.BodyID, []seglog.Extent](maxCachedRows),
+		rowCache:      recent.New[rowKey, cachedRow](maxCachedRows),
+		extentCache:   recent.New[covey.BodyID, []seglog.Extent](maxCachedRows),
 		used:          usage{},
 		dirtySegments: map[uint64]bool{},
 	}
@@ -235,7 +235,8 @@ func (d *database) queryText(sql string) string {
 	return s
 }
 
-// load reads the state that is kept in memory.
+// load reads the state that is kept in memory. The column described_upto is the ID up to which
+// bodies have been given threading data, and last_bare is the highest ID that may still lack it.
 func (d *database) load(m *machine) {
 	q := d.query("SELECT applied, hash, clock, last_mailbox, last_conversation, described_upto, last_bare FROM meta")
 	if q.next() {
@@ -279,7 +280,7 @@ func (d *database) load(m *machine) {
 	}
 }
 
-// fail records err if it is the first error. It also notes any I/O error in d.unsynced.
+// fail records err if it is the first error. It also records whether an I/O error has occurred.
 func (d *database) fail(err error) {
 	code := sqlite.ErrCode(err).ToPrimary()
 	if code == sqlite.ResultIOErr {

@@ -18,8 +18,8 @@ import (
 // ScramIterations is the iteration count of new SCRAM verifiers. With a stolen database, an
 // attacker can crack either the verifier or the password hash, so the verifier must not be much
 // cheaper to attack. With this count, one guess takes 15 ms, compared with 40 ms for a new argon2id
-// hash. Clients pay this cost at every login. The count cannot be raised, because Cyrus SASL, which
-// many mail clients use, rejects counts above 65,536.
+// hash. Clients also spend those 15 ms at every login. The count cannot be raised, because Cyrus
+// SASL, which many mail clients use, rejects counts above 65,536.
 const ScramIterations = 65_536
 
 // OldIterations is the iteration count of older verifiers, and the minimum that RFC 7677 section 4
@@ -69,7 +69,7 @@ func ParseScram(s string) (Scram, error) {
 	return v, nil
 }
 
-// Renewable reports whether a stored verifier is missing or weaker than a new one.
+// Renewable reports whether a verifier needs replacing: it is missing or weaker than a new one.
 func Renewable(verifier string) bool {
 	v, err := ParseScram(verifier)
 	return err != nil || v.Iterations < ScramIterations

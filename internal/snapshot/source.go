@@ -30,8 +30,8 @@ type Source struct {
 // NewSource returns the Source for the database at path. It does no I/O.
 func NewSource(fsys durable.FS, path string) *Source { return &Source{fs: fsys, path: path} }
 
-// Copy starts copying the database to the named file, and also returns its size. The caller must
-// have just made a checkpoint, and no other copy may be in progress.
+// Copy starts copying the database to the named file. It returns the copy and the database's size.
+// The caller must have just run a checkpoint, and no other copy may be in progress.
 func (s *Source) Copy(name string) (*FileCopy, int64, error) {
 	if s.file == nil {
 		f, err := s.fs.Open(s.path, os.O_RDONLY, 0)
@@ -68,7 +68,7 @@ func (s *Source) LogSize() int64 {
 }
 
 // SyncLog writes the write-ahead log to stable storage, to keep changes durable while checkpoints
-// are postponed. SQLite holds no lock on that file, so it is safe to open and close it.
+// are postponed. Opening and closing the WAL file is safe, because SQLite holds no lock on it.
 func (s *Source) SyncLog() error {
 	f, err := s.fs.Open(s.path+"-wal", os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -98,8 +98,8 @@ type Stream struct {
 	pieces   io.ReaderAt // nil if there are none
 }
 
-// NewStream returns the stream for a database that is being copied, followed by the pieces with
-// their headers. It takes ownership of neither.
+// NewStream returns a stream that contains the database, whose copy may be unfinished, and then the
+// pieces (external data such as message bodies), each with its header. The caller still owns both.
 func NewStream(h Header, database *FileCopy, pieces io.ReaderAt) *Stream {
 	var id [8]byte
 	rand.Read(id[:]) // never fails
@@ -128,7 +128,7 @@ func (s *Stream) ReadChunk(n uint64) ([]byte, error) {
 	return b, nil
 }
 
-// readAt reads at off, up to the end of the section of the stream that contains it.
+// readAt reads from the given offset, and stops at the end of the current section of the stream.
 func (s *Stream) readAt(p []byte, off int64) (int, error) {
 	switch {
 	case off < s.offsets[0]:

@@ -25,7 +25,7 @@ type Cluster struct {
 	Service *mailbox.Service
 	Disk    *durabletest.Disk // holds the text indexes that Service.RunIndexer builds
 	Free    atomic.Int64      // free bytes on Disk
-	Older   atomic.Bool       // simulate an older node without threading data
+	Older   atomic.Bool       // simulate a cluster with a node too old to support threading data
 	Full    atomic.Bool       // simulate a full disk
 
 	now atomic.Int64 // in Unix nanoseconds
@@ -106,14 +106,14 @@ func (c *Cluster) room(id covey.ShardID) error {
 	return nil
 }
 
-// Fail installs fn, which can reject a command before it is applied. Nil removes it.
+// Fail sets a hook that can reject a command before it is applied. Pass nil to remove the hook.
 func (c *Cluster) Fail(fn func(covey.ShardID, storage.Command) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fail = fn
 }
 
-// Lose installs fn, which can drop the result of a command after it is applied. Nil removes it.
+// Lose sets a hook that can drop the result of an applied command. Pass nil to remove the hook.
 func (c *Cluster) Lose(fn func(covey.ShardID, storage.Command) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,7 +169,7 @@ func (c *Cluster) Local(id covey.ShardID) (storage.Reader, error) {
 	return st, nil
 }
 
-// Repair installs fn as the function that repairs bodies.
+// Repair sets the hook that is called to repair a corrupt body.
 func (c *Cluster) Repair(fn func(covey.ShardID, covey.BodyID) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

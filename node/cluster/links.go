@@ -28,8 +28,8 @@ import (
 // A Config describes this node to its peers and specifies how to find them. Fields are required,
 // except for address lists and fields whose comment explains the zero value.
 type Config struct {
-	Folder *folder.Folder
-	Table  *route.Table // the known leaders
+	Folder *folder.Folder // the data directory
+	Table  *route.Table   // the known leaders
 
 	Version   string // version of the binary
 	Level     uint32 // highest cluster level supported; see directory.Level

@@ -28,7 +28,7 @@ import (
 
 // A MemberConfig holds a Member's dependencies. All fields are required.
 type MemberConfig struct {
-	Folder    *folder.Folder
+	Folder    *folder.Folder // the data directory
 	Links     *Links
 	Host      *replica.Host
 	Replicas  *Replicas

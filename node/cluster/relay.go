@@ -10,13 +10,13 @@ import (
 	"github.com/covey-mail/covey/internal/relay"
 )
 
-// Homes returns a relay.Router that runs each session on the leader of its account's shard.
+// Homes returns the router that sends each session to its "home": the leader of its account's shard.
 func (l *Links) Homes() relay.Router { return homes{l} }
 
 type homes struct{ *Links }
 
-// homeTimeout limits how long a login waits for the leader. For a shard without a leader, the
-// routing table gives up sooner.
+// homeTimeout limits how long a login may take to find and connect to the leader. If the shard has
+// no leader, Table.Leader fails sooner.
 const homeTimeout = 5 * time.Second
 
 func (h homes) Home(ctx context.Context, service string, l relay.Login) (net.Conn, error) {
@@ -36,8 +36,8 @@ func (h homes) Home(ctx context.Context, service string, l relay.Login) (net.Con
 	return c, relay.Await(ctx, c)
 }
 
-// ServeSessions accepts a service's sessions that were authenticated on other nodes, and calls the
-// resume function for each.
+// ServeSessions calls the resume function for each session of the given service that another node
+// has authenticated and relayed here.
 func (l *Links) ServeSessions(service string, resume func(net.Conn, relay.Login)) {
 	l.HandleConn(service, l.session(resume))
 }

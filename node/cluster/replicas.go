@@ -19,7 +19,7 @@ import (
 
 // A ReplicasConfig configures Replicas. VFS, Fits and the cache sizes are optional.
 type ReplicasConfig struct {
-	Folder  *folder.Folder
+	Folder  *folder.Folder // the data directory
 	Log     *seglog.Log
 	Host    *replica.Host
 	VFS     string // SQLite VFS name for the data directory's file system

@@ -40,25 +40,25 @@ func runWritten(ctx context.Context, l *lab) ([]figure, error) {
 	}
 	peerResult, err := l.measureWrites(ctx, dovecot, bench.LMTP, len(accounts))
 	peerFigures := peerResult.figures("Dovecot")
-	peerFigures[0].Note += "; most messages also create their mailbox, so see peers for the steady-state cost"
+	peerFigures[0].Note += "; includes creating a mailbox for most messages; for the steady-state cost, run the \"peers\" row"
 	return append(list, peerFigures...), err
 }
 
 // writes holds the bytes that a server wrote during a load, as multiples of the total message size.
 type writes struct {
 	messages int64
-	total    float64 // written by the process until it exited
-	load     float64 // written by the process until the load ended
+	total    float64 // written by the process, including during shutdown
+	load     float64 // written by the process during the load
 	disk     float64 // written to the disk by all processes; negative if unknown
 }
 
 func (w writes) figures(name string) []figure {
 	list := []figure{
-		{Name: name + ": bytes written vs. message size", Value: w.total, Note: fmt.Sprintf("%d messages; write_bytes of the processes until they exited", w.messages)},
-		{Name: name + ": before it was stopped", Value: w.load},
+		{Name: name + ": bytes written vs. message size", Value: w.total, Note: fmt.Sprintf("%d messages; write_bytes of the processes, including during shutdown", w.messages)},
+		{Name: name + ": bytes written vs. message size, excluding shutdown", Value: w.load},
 	}
 	if w.disk >= 0 {
-		list = append(list, figure{Name: name + ": the whole disk", Value: w.disk, Note: "includes the file system journal and other processes"})
+		list = append(list, figure{Name: name + ": bytes written vs. message size, whole disk", Value: w.disk, Note: "includes the file system journal and other processes"})
 	}
 	return list
 }

@@ -155,9 +155,9 @@ type database struct {
 
 	cacheBytes int64
 
-	// unsynced is set after an I/O error. The WAL may then not be on disk, even if a later fsync
+	// ioFailed is set after an I/O error. The WAL may then not be on disk, even if a later fsync
 	// succeeds.
-	unsynced bool
+	ioFailed bool
 }
 
 // openDatabase opens or creates the file, readable only by its owner, and locks it for this
@@ -187,7 +187,7 @@ func openDatabase(cfg Config) (*database, error) {
 func (db *database) close() error {
 	db.source.Stop() // stop copying first: SQLite modifies the file when it checkpoints on close
 	closeConn := db.conn.Close
-	if db.unsynced {
+	if db.ioFailed {
 		closeConn = func() error { return sqlitefile.Abandon(db.conn) }
 	}
 	err := closeConn()
@@ -281,7 +281,7 @@ func (db *database) query(query string, args []any, row func(*sqlite.Stmt) error
 		case sqlite.ResultFull:
 			err = covey.Errorf(covey.DiskFull, "%w", err)
 		case sqlite.ResultIOErr:
-			db.unsynced = true
+			db.ioFailed = true
 		}
 		if err == nil && more {
 			err = row(stmt)
@@ -327,7 +327,7 @@ func (db *database) limitWAL() error {
 func (db *database) checkpoint() error {
 	if db.source.Copying() {
 		err := db.source.SyncLog()
-		db.unsynced = db.unsynced || err != nil
+		db.ioFailed = db.ioFailed || err != nil
 		return err
 	}
 	busy := int64(0)

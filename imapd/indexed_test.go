@@ -88,7 +88,7 @@ func TestIndexedSearch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	running := &scan{Slot: r.server.cfg.Searches.Slot(ctx, 1)}
+	running := &runningSearch{Slot: r.server.cfg.Searches.Slot(ctx, 1)}
 	if found, err := s.matchAll(running, m, search.NewMatcher(m, view), view.Span(1, view.Len())); err != nil || !slices.Equal(found, ranges(900, 900)) {
 		t.Errorf("found %v, %v", found, err)
 	}

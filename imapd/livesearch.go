@@ -228,7 +228,7 @@ func (s *session) update(l *liveSearch, changed []storage.UIDRange) error {
 		s.writeResultChange(l, "ADDTO", []resultRange{{uids: added}})
 		return nil
 	}
-	return s.scan(func(c *scan) error { return s.insert(c, l, added) })
+	return s.withSearchSlot(func(c *runningSearch) error { return s.insert(c, l, added) })
 }
 
 // remove deletes messages from the result and returns their former positions in descending order,
@@ -263,7 +263,7 @@ func (l *liveSearch) positions(uids []storage.UIDRange) []resultRange {
 }
 
 // insert adds new messages to a sorted result and reports their positions.
-func (s *session) insert(c *scan, l *liveSearch, added []storage.UIDRange) error {
+func (s *session) insert(c *runningSearch, l *liveSearch, added []storage.UIDRange) error {
 	t, err := s.sortTable(c, added, l.sort)
 	if err != nil {
 		return err
@@ -285,7 +285,7 @@ func (s *session) insert(c *scan, l *liveSearch, added []storage.UIDRange) error
 }
 
 // insertEach inserts the messages of t into the sorted result by binary search.
-func (s *session) insertEach(c *scan, l *liveSearch, t *sortTable) error {
+func (s *session) insertEach(c *runningSearch, l *liveSearch, t *sortTable) error {
 	for row, uid := range t.uids {
 		low, high := 0, len(l.order)
 		for low < high {

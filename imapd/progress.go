@@ -22,17 +22,17 @@ const (
 	hangUpTimeout = 2 * time.Second
 )
 
-// A scan is a running SEARCH, SORT or THREAD: its slot in the node's search limiter, and its progress.
-type scan struct {
+// A runningSearch is a running SEARCH, SORT or THREAD: its slot in the node's search limiter, and its progress.
+type runningSearch struct {
 	*search.Slot
 	reports   int    // progress reports sent so far
 	total     uint32 // messages to examine
 	remaining uint32 // 0 if unknown
 }
 
-// scan acquires a search slot and calls the given function. The search may run for at most
+// withSearchSlot acquires a search slot and calls the given function. The search may run for at most
 // Config.SearchTime, not counting time spent waiting.
-func (s *session) scan(do func(*scan) error) error {
+func (s *session) withSearchSlot(do func(*runningSearch) error) error {
 	if !s.watched {
 		defer s.watch(s.onHangUp)()
 	}
@@ -41,7 +41,7 @@ func (s *session) scan(do func(*scan) error) error {
 	defer cancel()
 	due := time.NewTicker(s.server.cfg.ProgressTime)
 	defer due.Stop()
-	c := &scan{Slot: s.server.cfg.Searches.Slot(ctx, s.login.Account.Shard)}
+	c := &runningSearch{Slot: s.server.cfg.Searches.Slot(ctx, s.login.Account.Shard)}
 	c.Limit, c.Tick, c.Progress = limit, due.C, func() error { return s.writeProgress(c) }
 	defer c.Release()
 	err := c.Acquire()
@@ -57,7 +57,7 @@ func (s *session) scan(do func(*scan) error) error {
 
 // writeProgress sends an INPROGRESS response so that the client keeps waiting (RFC 9585 section 4).
 // It returns an error if the search should be abandoned.
-func (s *session) writeProgress(c *scan) error {
+func (s *session) writeProgress(c *runningSearch) error {
 	c.reports++
 	tag, state := "NIL", "NIL NIL"
 	if s.tag != "" && !strings.Contains(s.tag, "]") {

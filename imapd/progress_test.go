@@ -60,7 +60,7 @@ func TestProgress(t *testing.T) {
 	conn := new(script)
 	s := &session{server: r.server, tag: "a", output: output{w: conn, buffers: new(sync.Pool), writeTimeout: time.Minute}}
 	s.ctx, s.cancel = context.WithCancel(t.Context())
-	some := &scan{Slot: r.server.cfg.Searches.Slot(s.ctx, 1), total: 10, remaining: 4}
+	some := &runningSearch{Slot: r.server.cfg.Searches.Slot(s.ctx, 1), total: 10, remaining: 4}
 	if err := s.writeProgress(some); err != nil {
 		t.Error(err)
 	}

@@ -252,7 +252,7 @@ func (s *session) evaluate(query *search.Query, uids []storage.UIDRange) (found 
 	if exact {
 		return uids, nil
 	}
-	err = s.scan(func(c *scan) error {
+	err = s.withSearchSlot(func(c *runningSearch) error {
 		found, err = s.matchAll(c, query, matcher, uids)
 		return err
 	})
@@ -261,7 +261,7 @@ func (s *session) evaluate(query *search.Query, uids []storage.UIDRange) (found 
 
 // matchAll examines uids in batches. It consults the text index first and again after each progress
 // report, because the index may have been built in the meantime.
-func (s *session) matchAll(c *scan, query *search.Query, matcher *search.Matcher, uids []storage.UIDRange) (found []storage.UIDRange, err error) {
+func (s *session) matchAll(c *runningSearch, query *search.Query, matcher *search.Matcher, uids []storage.UIDRange) (found []storage.UIDRange, err error) {
 	size, cost := uint32(batchScan), func(*storage.Message) int64 { return 0 }
 	if query.NeedsSummary() {
 		size, cost = batchLarge, messageSearchMemory

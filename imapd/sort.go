@@ -80,7 +80,7 @@ type sortTable struct {
 type sortColumn []int64
 
 // sortTable reads the sort values of the given messages.
-func (s *session) sortTable(c *scan, uids []storage.UIDRange, keys []sortKey) (*sortTable, error) {
+func (s *session) sortTable(c *runningSearch, uids []storage.UIDRange, keys []sortKey) (*sortTable, error) {
 	t := &sortTable{keys: keys, columns: make([]sortColumn, len(keys))}
 	need := needNothing
 	for _, k := range keys {
@@ -216,7 +216,7 @@ func (s *session) sorted(found []storage.UIDRange, keys []sortKey) ([]storage.UI
 		return nil, err
 	}
 	var order []covey.UID
-	err := s.scan(func(c *scan) error {
+	err := s.withSearchSlot(func(c *runningSearch) error {
 		t, err := s.sortTable(c, found, keys)
 		if err == nil {
 			order = t.order()
@@ -258,7 +258,7 @@ func (s *session) thread(c *command) error {
 	}
 	var threads []thread.Thread
 	if len(found) > 0 {
-		err = s.scan(func(sc *scan) error {
+		err = s.withSearchSlot(func(sc *runningSearch) error {
 			b := thread.New(algorithm)
 			err := s.readSortInputs(sc, found, needThreadingData, func(m *sortInput) error {
 				b.Add(s.messageNumber(m.UID, c.uid), m.Date.Unix(), &m.heading)

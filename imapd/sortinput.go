@@ -44,7 +44,7 @@ func (m *sortInput) sent() int64 {
 var errNoThreadingData = errors.New("message has no heading")
 
 // readSortInputs calls fn for each message in UID order. fn must not retain its argument.
-func (s *session) readSortInputs(c *scan, uids []storage.UIDRange, n need, fn func(*sortInput) error) error {
+func (s *session) readSortInputs(c *runningSearch, uids []storage.UIDRange, n need, fn func(*sortInput) error) error {
 	q := storage.Query{Heading: n == needThreadingData, Summary: n == needEnvelope}
 	var h sortInput
 	for len(uids) > 0 {

@@ -98,7 +98,7 @@ func (n *Node) openDirectory(sizes engineSizes) (err error) {
 		return errors.Join(err, e.state.Close())
 	}
 	e.directory, err = directory.New(directory.ServiceConfig{
-		State: e.state, Proposer: cluster.Patient(e.host, n.table), Logger: n.cfg.Logger, Outside: n.newAccounts(),
+		State: e.state, Proposer: cluster.Patient(e.host, n.table), Logger: n.cfg.Logger, Outside: n.newAccountSource(),
 		Hasher: password.NewHasherWithin(n.memory.total),
 	})
 	if err == nil {
@@ -121,7 +121,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 		},
 	})
 	e.shards = route.NewShards(route.Config{
-		Self: n.dataDir.ID, Table: n.table, Groups: e.host, Local: e.replicas.Reader, Call: n.links.Propose, Sort: n.newSorter().Sort,
+		Self: n.dataDir.ID, Table: n.table, Groups: e.host, Local: e.replicas.Reader, Call: n.links.Propose, Sort: n.newFilterer().Sort,
 	})
 	n.links.Handle(cluster.MethodPropose, e.shards.Serve)
 	n.newQuota()
@@ -140,7 +140,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 	e.mailboxes = mailbox.New(mailbox.Config{
 		Shards: e.shards, Bodies: e.log, Repair: e.scrubber.Repair, Room: n.checkShardSpace, Logger: n.cfg.Logger,
 		UploadMemory: n.memory.uploads, ProposalMemory: n.memory.proposals, UploadTurns: n.memory.uploadSlots,
-		Most: n.disk.maxAccountSize, Crowded: n.warnLargeAccount, Headings: n.headings,
+		Most: n.disk.maxAccountSize, Crowded: n.warnLargeAccount, Headings: n.threadingSupported,
 		Uploads: mailbox.NewSequence(n.dataDir.ID, n.dataDir.Self.Boot),
 		Index: &mailbox.IndexConfig{
 			FS: n.dataDir.FS, Dir: n.dataDir.IndexPath, Shards: covey.ShardID(n.dataDir.Self.Shards), Free: n.disk.spare,

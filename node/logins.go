@@ -150,9 +150,9 @@ func (n *Node) recheckSessions(ctx context.Context) {
 	onSignal(ctx, n.revoked, recheckInterval, n.servers.recheck)
 }
 
-// newAccounts creates the client for the SQL account database. The client and the directory depend
+// newAccountSource creates the client for the SQL account database. The client and the directory depend
 // on each other: the directory is created with the client, and openAccounts completes the link.
-func (n *Node) newAccounts() *sqluser.Service {
+func (n *Node) newAccountSource() *sqluser.Service {
 	n.accounts = sqluser.New(sqluser.Config{
 		Secrets: n.links.OwnSecrets, Logger: n.cfg.Logger, Online: n.online,
 		Leads: func() bool {

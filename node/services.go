@@ -117,8 +117,10 @@ func (n *Node) startCompactor() error {
 // no threading data (a storage.Heading).
 const describeInterval = 2 * time.Second
 
-// headings reports whether every node in the cluster can store threading data.
-func (n *Node) headings() bool { return n.engine.directory.Level() >= directory.LevelHeadings }
+// threadingSupported reports whether every node in the cluster can store threading data.
+func (n *Node) threadingSupported() bool {
+	return n.engine.directory.Level() >= directory.LevelHeadings
+}
 
 // newDescriber creates the service that adds threading data to messages from earlier releases.
 func (n *Node) newDescriber() {
@@ -139,9 +141,9 @@ const repliesInterval = time.Second
 // filters reports whether every node in the cluster supports filters and vacation replies.
 func (n *Node) filters() bool { return n.engine.directory.Level() >= directory.LevelFilters }
 
-// newSorter returns the service that applies filters to new mail in the shards that this node
+// newFilterer returns the service that applies filters to new mail in the shards that this node
 // leads.
-func (n *Node) newSorter() *filter.Sorter {
+func (n *Node) newFilterer() *filter.Sorter {
 	local := func(id covey.ShardID) (storage.Reader, error) { return n.engine.shards.Local(id) } // engine.shards is not set yet
 	perKind := func() bool { return n.engine.directory.Level() >= directory.LevelRecordLimits }
 	return filter.NewSorter(filter.SorterConfig{Local: local, Supported: n.filters, LimitPerKind: perKind, Logger: n.cfg.Logger})

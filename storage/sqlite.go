@@ -73,7 +73,7 @@ type database struct {
 	err          error         // the first error
 	writing      bool          // a transaction is open
 	noSpill      bool          // the transaction must not write to disk before it commits
-	unsynced     bool          // after an I/O error, a successful fsync no longer proves that the WAL is on disk
+	ioFailed     bool          // after an I/O error, a successful fsync no longer proves that the WAL is on disk
 	frames       int           // pages in the WAL after the last commit
 	saved        meta          // as last written to the database
 	total        outgoingTotal // as last written to the database
@@ -284,7 +284,7 @@ func (d *database) load(m *machine) {
 func (d *database) fail(err error) {
 	code := sqlite.ErrCode(err).ToPrimary()
 	if code == sqlite.ResultIOErr {
-		d.unsynced = true
+		d.ioFailed = true
 	}
 	if err == nil || d.err != nil {
 		return
@@ -314,7 +314,7 @@ func (d *database) close() error {
 		d.query("ROLLBACK").run()
 	}
 	closeConn := d.conn.Close
-	if d.unsynced {
+	if d.ioFailed {
 		closeConn = func() error { return sqlitefile.Abandon(d.conn) }
 	}
 	err := closeConn()

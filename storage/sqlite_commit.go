@@ -157,7 +157,7 @@ func (d *database) commitTransaction() {
 func (d *database) checkpoint() {
 	if d.source.Copying() {
 		err := d.source.SyncLog()
-		d.unsynced = d.unsynced || err != nil
+		d.ioFailed = d.ioFailed || err != nil
 		d.fail(err)
 		return
 	}

@@ -11,19 +11,19 @@ import (
 )
 
 // Homes returns the router that sends each session to its "home": the leader of its account's shard.
-func (l *Links) Homes() relay.Router { return homes{l} }
+func (l *Links) Homes() relay.Router { return sessionRouter{l} }
 
-type homes struct{ *Links }
+type sessionRouter struct{ *Links }
 
-// homeTimeout limits how long a login may take to find and connect to the leader. If the shard has
+// leaderTimeout limits how long a login may take to find and connect to the leader. If the shard has
 // no leader, Table.Leader fails sooner.
-const homeTimeout = 5 * time.Second
+const leaderTimeout = 5 * time.Second
 
-func (h homes) Home(ctx context.Context, service string, l relay.Login) (net.Conn, error) {
+func (h sessionRouter) Home(ctx context.Context, service string, l relay.Login) (net.Conn, error) {
 	if leader, _ := h.cfg.Table.Known(l.Shard); leader == h.cfg.Folder.ID {
 		return nil, nil // this node is the leader
 	}
-	ctx, cancel := context.WithTimeout(ctx, homeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	leader, err := h.cfg.Table.Leader(ctx, l.Shard)
 	if err != nil || leader == h.cfg.Folder.ID {

@@ -35,7 +35,7 @@ func runAccounts(ctx context.Context, l *lab) ([]figure, error) {
 		if resident, _, err = memoryOf(s.PID); err != nil {
 			return nil, err
 		}
-		cfg := l.intake(s, n)
+		cfg := l.deliveryConfig(s, n)
 		cfg.Duration = l.loadDuration(10*time.Second, time.Second)
 		loads = append(loads, cfg)
 	}

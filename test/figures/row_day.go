@@ -92,7 +92,7 @@ func runDay(ctx context.Context, l *lab) ([]figure, error) {
 // costs are not measured.
 func (t *dayTest) fill(ctx context.Context) error {
 	for _, part := range []struct{ accounts, each int }{{t.accounts, dayKept}, {t.accounts / dayLargeEvery, dayKeptLarge - dayKept}} {
-		cfg := t.intake(t.node, part.accounts)
+		cfg := t.deliveryConfig(t.node, part.accounts)
 		cfg.Count = int64(part.accounts * part.each)
 		if _, err := t.load(ctx, cfg); err != nil {
 			return err
@@ -107,7 +107,7 @@ func (t *dayTest) fill(ctx context.Context) error {
 // baseline measures the SMTP delivery rate without deletion. It then measures the deletion rate
 // without delivery, by deleting about as many messages, evenly across the accounts.
 func (t *dayTest) baseline(ctx context.Context) (intake, deletion float64, err error) {
-	cfg := t.intake(t.node, t.accounts)
+	cfg := t.deliveryConfig(t.node, t.accounts)
 	cfg.Seed, cfg.Duration = t.nextSeed(), t.phase
 	res, err := t.load(ctx, cfg)
 	if err != nil {
@@ -141,7 +141,7 @@ func (t *dayTest) reading() bench.Config {
 
 // turnover delivers and deletes at equal rates, and measures the second half of the run.
 func (t *dayTest) turnover(ctx context.Context, deletion bench.Config) (m dayResult, err error) {
-	delivery := t.intake(t.node, t.accounts)
+	delivery := t.deliveryConfig(t.node, t.accounts)
 	delivery.Pace, deletion.Pace = t.mayDeliver, t.mayDelete
 	for _, cfg := range []*bench.Config{&delivery, &deletion} {
 		cfg.Seed, cfg.Duration = t.nextSeed(), 2*t.phase

@@ -122,7 +122,7 @@ func (s *filledStore) topUp(ctx context.Context, l *lab, missing int64) error {
 		}
 	}
 	for missing > 0 {
-		cfg := l.intake(node, s.Accounts)
+		cfg := l.deliveryConfig(node, s.Accounts)
 		cfg.Seed, cfg.Count = uint64(s.Messages), min(missing, filledBatch)
 		res, err := l.load(ctx, cfg)
 		if err != nil {
@@ -145,9 +145,9 @@ func (l *lab) addAccounts(ctx context.Context, s *server, n int) error {
 	return err
 }
 
-// intake returns a load that sends 8 KiB messages to all accounts over persistent SMTP connections.
+// deliveryConfig returns a load that sends 8 KiB messages to all accounts over persistent SMTP connections.
 // The caller must set Duration or Count.
-func (l *lab) intake(s *server, accounts int) bench.Config {
+func (l *lab) deliveryConfig(s *server, accounts int) bench.Config {
 	return bench.Config{
 		Protocol: bench.SMTP, Addr: s.Addr["smtp"], Conns: l.numConns(64),
 		Users: accounts, UserPattern: thirdparty.Pattern, Size: messageSize,

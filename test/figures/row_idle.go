@@ -89,7 +89,7 @@ func (t *idleTest) fillAndRestart(ctx context.Context, accounts []thirdparty.Acc
 	if err != nil {
 		return err
 	}
-	cfg := t.intake(s, len(accounts))
+	cfg := t.deliveryConfig(s, len(accounts))
 	cfg.Conns, cfg.Count = 64, int64(len(accounts)*idleMail)
 	if _, err := t.load(ctx, cfg); err != nil {
 		return err

@@ -30,7 +30,7 @@ func runIntake(ctx context.Context, l *lab) ([]figure, error) {
 			return nil, err
 		}
 		for _, p := range []bench.Protocol{bench.SMTP, bench.LMTP} {
-			cfg := l.intake(s, len(accounts))
+			cfg := l.deliveryConfig(s, len(accounts))
 			cfg.Protocol, cfg.Addr, cfg.Duration = p, s.Addr[string(p)], l.loadDuration(20*time.Second, time.Second)
 			loads = append(loads, cfg)
 		}

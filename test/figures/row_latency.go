@@ -28,7 +28,7 @@ func runLatency(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := l.intake(s, users)
+	cfg := l.deliveryConfig(s, users)
 	cfg.Conns, cfg.Rate = l.numConns(latencyConns), latencyRate
 	cfg.Duration = l.loadDuration(time.Minute, 2*time.Second)
 	warm := cfg // deliver to every account once first

@@ -61,7 +61,7 @@ func runList(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := l.intake(s, len(accounts))
+	cfg := l.deliveryConfig(s, len(accounts))
 	cfg.Duration = l.loadDuration(time.Minute, 2*time.Second)
 	loaded := make(chan error, 1)
 	go func() {

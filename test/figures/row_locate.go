@@ -36,7 +36,7 @@ func runLocate(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg := l.intake(s, len(accounts))
+	cfg := l.deliveryConfig(s, len(accounts))
 	cfg.Duration = l.loadDuration(time.Minute, 2*time.Second)
 	loaded := make(chan error, 1)
 	rate := 0.0

@@ -29,7 +29,7 @@ func runMailbox(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	for user, n := range t.size {
-		cfg := l.intake(t.node, 1)
+		cfg := l.deliveryConfig(t.node, 1)
 		cfg.UserPattern, cfg.Count = t.user(user), int64(n)
 		if _, err := l.load(ctx, cfg); err != nil {
 			return nil, err
@@ -102,7 +102,7 @@ func (t *mailboxTest) repeated(ctx context.Context) (times [2][]float64, err err
 func (t *mailboxTest) afterArrivals(ctx context.Context) (times [2][]float64, err error) {
 	for range t.numRounds(20) {
 		for user := range t.size {
-			cfg := t.intake(t.node, 1)
+			cfg := t.deliveryConfig(t.node, 1)
 			cfg.UserPattern, cfg.Count, cfg.Seed = t.user(user), 1, uint64(time.Now().UnixNano())
 			if _, err := t.load(ctx, cfg); err != nil {
 				return times, err

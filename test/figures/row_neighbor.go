@@ -47,7 +47,7 @@ func runNeighbor(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, err
 	}
 	for _, user := range []string{near, far} {
-		cfg := l.intake(t.node, 1)
+		cfg := l.deliveryConfig(t.node, 1)
 		cfg.UserPattern, cfg.Count, cfg.Conns = user, quietMail, 1
 		if _, err := l.load(ctx, cfg); err != nil {
 			return nil, err
@@ -121,7 +121,7 @@ func pick(users []admin.User) (first, near, far string) {
 
 // measure runs the quiet user's deliveries and reads, and adds their latencies to q.
 func (t *neighborTest) measure(ctx context.Context, user string, q *quietLatencies) error {
-	deliver := t.intake(t.node, 1)
+	deliver := t.deliveryConfig(t.node, 1)
 	deliver.UserPattern, deliver.Seed = user, uint64(time.Now().UnixNano())
 	deliver.Conns, deliver.Rate, deliver.Duration = 1, quietRate, t.phase
 	read := bench.Config{
@@ -146,7 +146,7 @@ func (t *neighborTest) recordP99(ctx context.Context, cfg bench.Config, p99 *[]f
 // measureUnderFlood measures a quiet user's latency during the flood, and returns the flood's rate.
 func (t *neighborTest) measureUnderFlood(ctx context.Context, user string, q *quietLatencies) (rate float64, err error) {
 	const margin = time.Second
-	cfg := t.intake(t.node, 1)
+	cfg := t.deliveryConfig(t.node, 1)
 	cfg.UserPattern, cfg.Seed, cfg.Duration = t.sender, uint64(time.Now().UnixNano()), t.phase+2*margin
 	err = together(
 		func() error {

@@ -40,7 +40,7 @@ func runSQLLogon(ctx context.Context, l *lab) ([]figure, error) {
 	}
 	var loads []bench.Config
 	for _, s := range []*server{builtin, external} {
-		cfg := l.intake(s, len(accounts))
+		cfg := l.deliveryConfig(s, len(accounts))
 		cfg.Protocol, cfg.Addr, cfg.Retrieve = bench.POP3, s.Addr["pop3"], -1
 		if l.short {
 			cfg.Conns = 1 // with so few accounts, two sessions would collide on a mailbox

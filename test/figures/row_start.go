@@ -98,7 +98,7 @@ func (l *lab) startCrashed(ctx context.Context, store *filledStore) (startup, er
 	if err != nil {
 		return startup{}, err
 	}
-	cfg := l.intake(s, store.Accounts)
+	cfg := l.deliveryConfig(s, store.Accounts)
 	cfg.Duration = l.loadDuration(10*time.Second, time.Second)
 	res, err := l.load(ctx, cfg)
 	if err != nil {

@@ -31,7 +31,7 @@ func runStore(ctx context.Context, l *lab) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	loads := []bench.Config{l.intake(empty, store.Accounts), l.intake(filled, store.Accounts)}
+	loads := []bench.Config{l.deliveryConfig(empty, store.Accounts), l.deliveryConfig(filled, store.Accounts)}
 	for i := range loads {
 		loads[i].Duration = l.loadDuration(8*time.Second, time.Second)
 	}

@@ -65,7 +65,7 @@ func (w writes) figures(name string) []figure {
 
 // measureWrites runs a load, stops the server and counts the bytes that it wrote.
 func (l *lab) measureWrites(ctx context.Context, s *server, p bench.Protocol, accounts int) (writes, error) {
-	cfg := l.intake(s, accounts)
+	cfg := l.deliveryConfig(s, accounts)
 	cfg.Protocol, cfg.Addr, cfg.Duration = p, s.Addr[string(p)], l.loadDuration(time.Minute, 2*time.Second)
 	unix.Sync()
 	disk := diskWrites(s.Dir)
@@ -85,8 +85,8 @@ func (l *lab) measureWrites(ctx context.Context, s *server, p bench.Protocol, ac
 	unix.Sync()
 	size := float64(res.Done) * messageSize
 	// A multi-process server may exit without reaping all of its children.
-	life := max(writtenAtExit(s.State()), after)
-	w := writes{messages: res.Done, disk: -1, load: float64(after-before) / size, total: float64(life-before) / size}
+	lifetimeBytes := max(writtenAtExit(s.State()), after)
+	w := writes{messages: res.Done, disk: -1, load: float64(after-before) / size, total: float64(lifetimeBytes-before) / size}
 	if end := diskWrites(s.Dir); disk >= 0 && end >= 0 {
 		w.disk = float64(end-disk) / size
 	}

@@ -171,7 +171,7 @@ func TestRemovedNodeNeverComesBack(t *testing.T) {
 	ctx := t.Context()
 	remove := func(id, by covey.NodeID) error { return s.RemoveNode(ctx, id, by) }
 	state := func(id covey.NodeID, to, from directory.NodeState) error { return s.SetNodeState(ctx, id, to, from) }
-	checkSteps(t, []step{{"the only node", remove(1, 0), covey.Denied, "5 shards"}})
+	checkSteps(t, []step{{"the only node", remove(1, 0), covey.Denied, "shards assigned (5)"}})
 	join(t, s, 2, 3, 4)
 	checkSteps(t, []step{
 		{"drain", state(2, directory.Draining, directory.Active), nil, ""},

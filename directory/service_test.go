@@ -45,7 +45,7 @@ func TestDomains(t *testing.T) {
 			_, err := s.AddAccount(ctx, covey.Address{Local: "alice", Domain: "b.example"}, "", 0)
 			return err
 		}, covey.NotFound, "covey domain add b.example"},
-		{"remove with account", func() error { return s.RemoveDomain(ctx, "example.org") }, covey.Denied, "1 accounts"},
+		{"remove with account", func() error { return s.RemoveDomain(ctx, "example.org") }, covey.Denied, "accounts (1)"},
 		{"remove account", func() error {
 			_, err := s.RemoveAccount(ctx, covey.Address{Local: "Alice", Domain: "example.org"})
 			return err

@@ -156,6 +156,6 @@ func TestRemoveRejectedWithDeadMembers(t *testing.T) {
 		awaitDeath(c, n[0], n[1])
 		awaitDeath(c, n[0], n[2])
 		rejected(c, n[0], n[1], "there is no quorum")
-		rejected(c, n[0], n[2], "must return")
+		rejected(c, n[0], n[2], "First restart one of these dead nodes")
 	})
 }

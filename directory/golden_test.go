@@ -75,6 +75,7 @@ func TestDumpWithAdminsKeepsItsEncoding(t *testing.T) {
 	delete(want[0].Head.Texts, textSpamSignals) // the dump is older, so loading it turns them off
 	delete(want[0].Head.Texts, textSpamAutolearn)
 	delete(want[0].Head.Texts, textSendLimits)
+	delete(want[0].Head.Texts, textCompression)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +loaded):\n%s", diff)
 	}

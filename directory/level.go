@@ -3,7 +3,7 @@ package directory
 // Level is the highest cluster level (feature level) that this version supports. It is incremented
 // whenever commands or the protocol between nodes change in a way that earlier versions would not
 // understand. A new feature is used only once Service.Level shows that every member supports it.
-const Level = 22
+const Level = 23
 
 // LevelQueues adds the cross-shard queue (storage command version 2) and the calls that query it.
 const LevelQueues = 2
@@ -97,3 +97,6 @@ const LevelProtection = 21
 
 // LevelStandby adds pairs, permanent standbys and the leader zone (directory command version 16).
 const LevelStandby = 22
+
+// LevelCompression adds compressed log segments.
+const LevelCompression = 23

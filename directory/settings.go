@@ -82,6 +82,7 @@ func (c Found) apply(s *State) (any, error) {
 		func() (any, error) { return s.enableSpamSignals(c.First) },
 		func() (any, error) { return s.enableSpamAutolearn(c.First) },
 		func() (any, error) { return s.enableSendLimits(c.First) },
+		func() (any, error) { return s.enableCompression(c.First) },
 	} {
 		result, err := step()
 		if rejection, ok := result.(error); ok { // cannot happen in a new cluster

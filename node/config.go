@@ -150,7 +150,8 @@ type LimitsConfig struct {
 	LocalSenders    string   `toml:"local_senders"`     // How to treat unauthenticated mail on port 25 whose sender is in one of your domains: "mark" (accept, and add a warning header), "refuse" (reject) or "take" (accept).
 	DiskReserve     int64    `toml:"disk_reserve"`      // Disk space held in reserve, so that mail can still be read and deleted when the disk is full.
 	CheckpointEvery Duration `toml:"checkpoint_every"`  // How often each shard's database is synced to disk. It is also synced after 64 MiB of changes.
-	CompactEvery    Duration `toml:"compact_every"`     // How often the log is checked for segments that hold mostly deleted data.
+	CompactEvery    Duration `toml:"compact_every"`     // How often the log is checked for segments to compact or compress.
+	CompressAfter   Duration `toml:"compress_after"`    // How old a full log segment must be before it is compressed, if the cluster has compression on.
 	ScrubEvery      Duration `toml:"scrub_every"`       // The period over which every message is read once and verified against its checksum.
 	SegmentSize     int64    `toml:"segment_size"`      // Size of a log segment, from 1 MiB to 1 GiB.
 	LogKeep         int64    `toml:"log_keep"`          // Log retained per shard for replicas that are behind. A replica that is further behind receives a snapshot.
@@ -238,7 +239,7 @@ func DefaultConfig(data string, offset int) Config {
 			MessageSize: 50 << 20, Recipients: 100, Connections: 4000, PerAddress: 50, SessionsPerUser: 50,
 			ClearTextLogin: "loopback", LocalSenders: "mark", DiskReserve: 64 << 20, CheckpointEvery: Duration(time.Minute),
 			CompactEvery: Duration(5 * time.Second), ScrubEvery: Duration(7 * 24 * time.Hour), SegmentSize: 64 << 20, LogKeep: 256 << 20,
-			OutboundRecipients: 500, UndoSend: Duration(15 * time.Second),
+			OutboundRecipients: 500, UndoSend: Duration(15 * time.Second), CompressAfter: Duration(24 * time.Hour),
 		},
 		DNS:      DNSConfig{TTL: Duration(dnsd.DefaultTTL), RateLimit: dnsd.DefaultRateLimit},
 		Inbound:  defaultInbound(),
@@ -341,6 +342,7 @@ func (c *Config) fillDefaults() {
 	l.DiskReserve = cmp.Or(l.DiskReserve, d.DiskReserve)
 	l.CheckpointEvery = cmp.Or(l.CheckpointEvery, d.CheckpointEvery)
 	l.CompactEvery = cmp.Or(l.CompactEvery, d.CompactEvery)
+	l.CompressAfter = cmp.Or(l.CompressAfter, d.CompressAfter)
 	l.ScrubEvery = cmp.Or(l.ScrubEvery, d.ScrubEvery)
 	l.SegmentSize = cmp.Or(l.SegmentSize, d.SegmentSize)
 	l.LogKeep = cmp.Or(l.LogKeep, d.LogKeep)
@@ -381,7 +383,7 @@ func (l LimitsConfig) validate() error {
 		{"message_size", l.MessageSize}, {"recipients", int64(l.Recipients)}, {"quota", l.Quota},
 		{"connections", int64(l.Connections)}, {"per_address", int64(l.PerAddress)},
 		{"sessions_per_user", int64(l.SessionsPerUser)}, {"disk_reserve", l.DiskReserve},
-		{"checkpoint_every", int64(l.CheckpointEvery)}, {"compact_every", int64(l.CompactEvery)},
+		{"checkpoint_every", int64(l.CheckpointEvery)}, {"compact_every", int64(l.CompactEvery)}, {"compress_after", int64(l.CompressAfter)},
 		{"scrub_every", int64(l.ScrubEvery)}, {"segment_size", l.SegmentSize}, {"log_keep", l.LogKeep},
 		{"outbound_recipients", int64(l.OutboundRecipients)}, {"undo_send", int64(l.UndoSend)},
 	} {

@@ -36,7 +36,8 @@ type engine struct {
 	shards    *route.Shards // routes requests to shards on any node
 	mailboxes *mailbox.Service
 	junk      *junk.Service
-	scrubber  *storage.Scrubber // verifies the message bodies in log
+	scrubber  *storage.Scrubber  // verifies the message bodies in log
+	compactor *storage.Compactor // nil until the services have started
 	quota     *quota.Board
 	spam      *spam.Service
 	queue     atomic.Pointer[delivery.Queue] // nil until the services have started

@@ -140,6 +140,7 @@ func (n *Node) startCompactor() error {
 	if err != nil {
 		return err
 	}
+	e.compactor = c
 	n.metrics.MustRegister(m.Collectors()...)
 	n.background.Go(func() {
 		defer tick.Stop()

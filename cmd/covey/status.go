@@ -73,6 +73,9 @@ func (c *statusCmd) Run(ctx context.Context, io stdio) error {
 	}
 	fmt.Fprint(io.out, c.advice(junkText(s.Junk)))
 	fmt.Fprint(io.out, c.advice(signalsText(s.Junk)))
+	if s.CompressionAdvice != "" {
+		fmt.Fprintln(io.out, c.advice(s.CompressionAdvice))
+	}
 	for _, notice := range s.FilterNotices {
 		fmt.Fprintln(io.out, c.advice(notice))
 	}

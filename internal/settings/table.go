@@ -45,6 +45,15 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 		LowerOnHost: true, // it purges recoverable mail, which a stolen session or token must not be able to do
 		store:       batched(func() int64 { return inSeconds(d.Settings().KeepDeleted) }, func(n int64) { batch.KeepDeleted = new(fromSeconds(n)) }),
 	}, {
+		Name: "compression", Label: "Compress stored mail", Group: "Disk space", Type: onOff(), Default: "on", Level: directory.LevelCompression,
+		Help: "Compress the log in the background. Older releases cannot read the result. Turning this off does not decompress anything.",
+		store: stored(d.Compression, func(ctx context.Context, on bool) error {
+			if on {
+				return d.EnableCompression(ctx)
+			}
+			return d.DisableCompression(ctx)
+		}),
+	}, {
 		Name: "admin_two_factor", Label: "Two-factor authentication for administrators", Group: accounts, Type: onOff(), Default: "off", Level: directory.LevelAdmin,
 		Help:    "Require two-factor authentication for accounts that have a role. Their mail clients then need app passwords.",
 		Warning: "While it is on, administrators who have not set it up, including you, must do so before they can continue, and their mail clients need app passwords.",

@@ -265,6 +265,8 @@ type Settings struct {
 
 	LeaderZone *string `json:"leader_zone,omitempty"` // the zone whose nodes lead while they are healthy; empty for any
 
+	Compression *bool `json:"compression,omitempty"` // nodes compress their sealed log segments
+
 	Shards        *int `json:"shards,omitempty"`         // mailbox shards; can only be raised
 	PendingShards int  `json:"pending_shards,omitempty"` // in a response: the shards that are still being added
 
@@ -380,6 +382,8 @@ type Status struct {
 	Junk *JunkStatus `json:"junk,omitempty"`
 
 	TimeZone string `json:"time_zone,omitempty"` // see Settings
+
+	CompressionAdvice string `json:"compression_advice,omitempty"` // set until the operator of an upgraded cluster has decided on compression
 
 	ShardAdvice string `json:"shard_advice,omitempty"` // set if there are more nodes than shards
 

@@ -57,6 +57,7 @@ func (s *Server) Status(ctx context.Context, _ admin.Empty) (admin.Status, error
 	status.Peers = s.describePeers(ctx, status.Shards, reports)
 	status.Problems, status.Migrating = s.problems(status.Shards), s.migrating()
 	status.Junk, status.FilterNotices, status.TimeZone = s.junkStatus(), s.filterNotices(), s.cfg.Directory.TimeZone()
+	status.CompressionAdvice = s.compressionAdvice()
 	status.ShardAdvice = shardAdvice(s.withoutStandbys(), s.cfg.Directory.Growth().Target())
 	s.addRecoveryStatus(&status)
 	if status.OutboundHold = s.outboundHold(); status.OutboundHold != nil {

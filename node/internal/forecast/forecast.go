@@ -98,11 +98,11 @@ func dailyChanges(samples []Sample, now time.Time) (changes []change) {
 	return changes
 }
 
-// DaysLeft returns how long the free bytes last, rounded down to a tenth of a day. It reports false
+// DaysLeft returns how long the free bytes last, rounded up to a tenth of a day. It reports false
 // if the contents are not known to grow.
 func (t Trend) DaysLeft(free int64) (days float64, ok bool) {
 	if t.PerDay <= 0 {
 		return 0, false
 	}
-	return math.Floor(10*float64(max(free, 0))/float64(t.PerDay)) / 10, true
+	return math.Ceil(10*float64(max(free, 0))/float64(t.PerDay)) / 10, true
 }

@@ -107,7 +107,7 @@ func TestDaysLeft(t *testing.T) {
 		perDay, free int64
 		days         float64
 		ok           bool
-	}{{100, 1259, 12.5, true}, {100, -5, 0, true}, {0, 1000, 0, false}, {-100, 1000, 0, false}} {
+	}{{100, 1241, 12.5, true}, {100, -5, 0, true}, {0, 1000, 0, false}, {-100, 1000, 0, false}} {
 		if days, ok := (Trend{Days: 7, PerDay: c.perDay}).DaysLeft(c.free); days != c.days || ok != c.ok {
 			t.Errorf("%d bytes at %d per day: got %v, %v, want %v, %v", c.free, c.perDay, days, ok, c.days, c.ok)
 		}

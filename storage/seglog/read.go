@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -187,6 +188,8 @@ func (l *Log) Place(id covey.ShardID, index uint64) (Extent, error) {
 // Read reads the bytes at e into p, which must be e.Length bytes long. It returns covey.Corrupt if
 // e.Sum is set and does not match. covey.NotFound means that the segment has been removed, and the
 // caller should look up the location again.
+//
+// Extent{Segment: n, Length: SegmentInfo.Size} reads a whole segment, decompressed if necessary.
 func (l *Log) Read(e Extent, p []byte) error {
 	if int64(len(p)) != int64(e.Length) {
 		return covey.Errorf(covey.Invalid, "read log: %d bytes into a buffer of %d", e.Length, len(p))
@@ -219,25 +222,22 @@ func errNoSegment(number uint64) error {
 
 // find returns a segment or nil. The caller holds l.mu.
 func (l *Log) find(number uint64) *segment {
-	i, ok := slices.BinarySearchFunc(l.segments, number, func(s *segment, n uint64) int {
-		switch {
-		case s.number < n:
-			return -1
-		case s.number > n:
-			return 1
-		}
-		return 0
-	})
-	if !ok {
-		return nil
+	if i, ok := l.search(number); ok {
+		return l.segments[i]
 	}
-	return l.segments[i]
+	return nil
+}
+
+// search returns the position in l.segments that a segment has or would have, and whether it
+// exists. The caller holds l.mu.
+func (l *Log) search(number uint64) (int, bool) {
+	return slices.BinarySearchFunc(l.segments, number, func(s *segment, n uint64) int { return cmp.Compare(s.number, n) })
 }
 
 // readAt fills p from a segment, which may be removed concurrently.
 func (l *Log) readAt(s *segment, p []byte, offset int64) error {
 	l.mu.RLock()
-	end := s.end
+	end := s.length()
 	l.mu.RUnlock()
 	if offset+int64(len(p)) > end {
 		return covey.Errorf(covey.Corrupt, "read segment %d at %d: %d bytes extend past the end at %d", s.number, offset, len(p), end)

@@ -58,6 +58,14 @@ func (l *Log) recover() error {
 	if err := r.replay(); err != nil {
 		return err
 	}
+	var base int64
+	for _, s := range l.segments {
+		s.base = base
+		base += s.length()
+		if s.sealed {
+			l.sealed.add(s, 1)
+		}
+	}
 	l.cfg.Logger.Info("log opened", "segments", len(l.segments), "groups", len(l.groups), "newest", l.newest.number, "end", l.newest.end)
 	return nil
 }

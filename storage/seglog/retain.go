@@ -8,19 +8,6 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// A SegmentInfo describes a segment.
-type SegmentInfo struct {
-	Number uint64
-	Size   int64 // bytes up to the end of the records; the file size if sealed
-	Sealed bool  // accepts no more records
-	Needed bool  // holds an entry that a group needs for recovery or keeps for followers
-	Held   bool  // protected by a Hold
-
-	Lacked bool  // kept because a follower may lack its entries, so a checkpoint will not free it
-	Header int64 // size of the segment header, which is included in Size
-	Spare  int64 // bytes allocated beyond Size, if it is not sealed
-}
-
 // Applied records that the group's database has a durable checkpoint covering the entries up to the
 // given index. Those entries are discarded and FirstIndex advances, except that a group with
 // several members keeps the newest Config.Keep bytes of them. The index is clamped to the last
@@ -55,13 +42,6 @@ func (g *Group) SetReplicated(index uint64) { g.replicated.Store(index) }
 // Replicated returns the index that was last passed to SetReplicated.
 func (g *Group) Replicated() uint64 { return g.replicated.Load() }
 
-// mayBeMissing reports whether another member may lack the entry at index.
-func (g *Group) mayBeMissing(index uint64) bool {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	return !g.aloneLocked() && index > g.replicated.Load()
-}
-
 // aloneLocked reports whether the group has a single member. Old entries are then never requested,
 // because a new member starts from a snapshot.
 func (g *Group) aloneLocked() bool {
@@ -69,35 +49,22 @@ func (g *Group) aloneLocked() bool {
 	return c != nil && len(c.GetVoters())+len(c.GetVotersOutgoing())+len(c.GetLearners())+len(c.GetLearnersNext()) == 1
 }
 
-// Segments describes all segments, oldest first.
-func (l *Log) Segments() []SegmentInfo {
+// horizon returns the number of the oldest segment that may be kept for followers: the log has
+// grown past all older ones by Keep times the number of groups. Without this limit, an idle group
+// would keep a segment forever.
+func (l *Log) horizon() uint64 {
 	l.mu.RLock()
-	infos := make([]SegmentInfo, len(l.segments))
-	for i, s := range l.segments {
-		infos[i] = SegmentInfo{Number: s.number, Size: s.end, Sealed: s.sealed, Held: l.held[s.number] > 0, Header: s.start}
-		if s.sealed {
-			infos[i].Size = s.size
-		} else {
-			infos[i].Spare = max(s.size-s.end, 0)
-		}
+	defer l.mu.RUnlock()
+	if len(l.segments) == 0 {
+		return 0
 	}
-	l.mu.RUnlock()
-	groups := l.Groups()
-	// Limit how far back segments are kept for followers, or an idle group would keep them forever.
-	keep := max(l.keep.Load(), 0) * int64(len(groups))
-	newer := int64(0) // bytes in later segments
-	for i := len(infos) - 1; i >= 0; i-- {
-		info := &infos[i]
-		for _, id := range groups {
-			g := l.Group(id)
-			if from, to := g.within(info.Number); from < to {
-				info.Lacked = info.Lacked || newer < keep && g.mayBeMissing(to)
-				info.Needed = info.Needed || info.Lacked || to > g.appliedTo()
-			}
-		}
-		newer += info.Size
+	keep := max(l.keep.Load(), 0) * int64(len(l.groups))
+	newest := l.segments[len(l.segments)-1]
+	i := sort.Search(len(l.segments), func(i int) bool { return newest.position()-l.segments[i].position() < keep })
+	if i == len(l.segments) {
+		return newest.number + 1
 	}
-	return infos
+	return l.segments[i].number
 }
 
 // Unapplied returns the groups that have entries in a segment beyond their last checkpoint (see
@@ -190,7 +157,13 @@ func (l *Log) unlist(s *segment) error {
 	if err := l.checkNotHeldLocked(s.number); err != nil {
 		return err
 	}
-	l.segments = slices.DeleteFunc(l.segments, func(t *segment) bool { return t == s })
+	l.sealed.add(s, -1)
+	if i, _ := l.search(s.number); i < len(l.segments)/2 { // move the shorter part
+		copy(l.segments[1:], l.segments[:i])
+		l.segments[0], l.segments = nil, l.segments[1:]
+	} else {
+		l.segments = slices.Delete(l.segments, i, i+1)
+	}
 	return nil
 }
 

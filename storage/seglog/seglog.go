@@ -81,6 +81,7 @@ type Log struct {
 	mu       sync.RWMutex // guards the following
 	groups   map[covey.ShardID]*Group
 	segments []*segment     // ascending
+	sealed   Totals         // of the sealed segments
 	held     map[uint64]int // number of Holds on each segment
 	err      error          // the error that permanently disabled writing
 	closed   bool

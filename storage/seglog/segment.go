@@ -20,16 +20,30 @@ type segment struct {
 	number uint64
 	salt   uint64
 	start  int64 // where the records begin
+	base   int64 // total length of the earlier segments, including those removed since Open
 
 	// Guarded by Log.mu, and changed only under Log.write.
-	end    int64 // where the records end; after recovery of a sealed segment, where the file ends
-	size   int64 // of the file
-	sealed bool
+	end      int64 // where the records end; after recovery of a sealed segment, where the file ends
+	size     int64 // of the file, before any compression
+	disk     int64 // size of the compressed file; 0 if it is not compressed
+	modified int64 // SegmentInfo.Modified in Unix nanoseconds; 0 if unknown
+	sealed   bool
 
 	marked int64 // end of the last sync marker; see writeSyncMarker
 
 	file durable.File // nil if not open; guarded by files.mu
 }
+
+// length returns SegmentInfo.Size.
+func (s *segment) length() int64 {
+	if s.sealed {
+		return s.size
+	}
+	return s.end
+}
+
+// position returns how far the log had grown at the end of the segment.
+func (s *segment) position() int64 { return s.base + s.length() }
 
 // files limits how many segment files are open. The zero value is ready to use.
 type files struct {

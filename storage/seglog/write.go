@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
@@ -186,6 +187,28 @@ func (l *Log) setSize(s *segment, size int64) {
 	s.size = size
 }
 
+// Seal seals the active segment, unless it has no records, and starts the next. It returns the
+// number of the first unsealed segment: everything that was written before the call is durable, and
+// is in segments with lower numbers. The errors are those of Write.
+func (l *Log) Seal() (uint64, error) {
+	l.write.Lock()
+	defer l.write.Unlock()
+	if err := l.Err(); err != nil {
+		return 0, err
+	}
+	if s := l.active; s != nil && s.end > s.start {
+		if err := l.seal(); err != nil {
+			return 0, err
+		}
+	}
+	if l.active == nil {
+		if err := l.startSegment(0); err != nil {
+			return 0, err
+		}
+	}
+	return l.active.number, nil
+}
+
 // seal writes the active segment's footer and syncs it. The next segment is created only
 // afterwards, so that only the newest segment can have a torn tail.
 func (l *Log) seal() error {
@@ -207,7 +230,8 @@ func (l *Log) seal() error {
 		return l.fail(fmt.Errorf("seal segment %d: %w", s.number, err))
 	}
 	l.mu.Lock()
-	s.sealed, s.size = true, size
+	s.sealed, s.size, s.modified = true, size, time.Now().UnixNano()
+	l.sealed.add(s, 1)
 	l.mu.Unlock()
 	l.files.add(s)
 	l.active, l.synced, l.items = nil, 0, l.items[:0]
@@ -238,6 +262,9 @@ func (l *Log) startSegment(n int64) error {
 		g.mu.Lock()
 		g.persistedPrev = st.prev
 		g.mu.Unlock()
+	}
+	if l.newest != nil {
+		s.base = l.newest.position()
 	}
 	l.mu.Lock()
 	l.segments = append(l.segments, s)

@@ -180,7 +180,7 @@ func (d *database) checkLocations(ctx context.Context, m *machine, v *violations
 	if n := d.query("SELECT count(*) FROM chunk").scalar(); n != int64(m.uploads.pending) {
 		v.add("%d chunks stored, %d pending", n, m.uploads.pending)
 	}
-	m.checkLive(want, d.used, v)
+	m.checkLive(want, d.live(), v)
 }
 
 func checkSize(v *violations, id covey.BodyID, want int64, list []seglog.Extent) {

@@ -64,6 +64,16 @@ type CompactorConfig struct {
 	// that there is disk space for the checkpoints. It may release some. Reclaiming may be nil.
 	Reclaiming func()
 
+	// Compression reports whether sealed segments may be compressed. If it is nil, they are not.
+	Compression func() bool
+
+	// CompressAfter is how long a sealed segment normally stays uncompressed, so that no work is
+	// spent on mail that is soon deleted. The default is one day, and a negative value means no wait.
+	CompressAfter time.Duration
+
+	// Now returns the current time. The default is time.Now.
+	Now func() time.Time
+
 	// Tick triggers a pass. Only Run requires it.
 	Tick <-chan time.Time
 

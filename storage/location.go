@@ -12,8 +12,16 @@ import (
 // replicated and are not part of the running hash. The methods are safe for concurrent use.
 type Placer interface {
 	// Live returns the space that the shard's bodies and pending chunks use in each segment. Unused
-	// segments are omitted. The caller owns the map.
+	// segments are omitted. The caller owns the map. The cost grows with the number of segments.
 	Live() (map[uint64]Usage, error)
+
+	// LiveTotal returns the sum of Live over all segments, in constant time.
+	LiveTotal() (Usage, error)
+
+	// LiveSince returns the changes to Live since the call that returned mark, and the mark for the
+	// next call. For the zero mark it returns all of Live. It returns covey.Conflict if the mark is
+	// not the latest, or if the state has been replaced since.
+	LiveSince(mark LiveMark) (changes map[uint64]Usage, next LiveMark, err error)
 
 	// Residents returns a page of the bodies and pending chunks that have data in a segment, in a
 	// stable order. Pass the zero Resident for the first page, and then the last result so far.
@@ -31,19 +39,38 @@ type Usage struct {
 	Extents int64 // number of extents that hold these bytes
 }
 
-// usage maps segment numbers to their live data. It has no zero entries.
+func (u Usage) plus(v Usage) Usage { return Usage{u.Bytes + v.Bytes, u.Extents + v.Extents} }
+
+// usage maps segment numbers to their live data, or to changes of it. It has no zero entries.
 type usage map[uint64]Usage
 
 // count adds (sign 1) or subtracts (sign -1) an extent.
 func (u usage) count(e seglog.Extent, sign int64) {
-	n := u[e.Segment]
-	n.Bytes += sign * int64(e.Length)
-	n.Extents += sign
-	if n == (Usage{}) {
-		delete(u, e.Segment)
-		return
+	u.add(e.Segment, Usage{sign * int64(e.Length), sign})
+}
+
+func (u usage) add(segment uint64, change Usage) {
+	if n := u[segment].plus(change); n != (Usage{}) {
+		u[segment] = n
+	} else {
+		delete(u, segment)
 	}
-	u[e.Segment] = n
+}
+
+// A LiveMark is a point in the history of a shard's usage; see Placer.LiveSince.
+type LiveMark struct{ changes *usage }
+
+// A liveCounter has a shard's total usage, and collects the changes for Placer.LiveSince.
+type liveCounter struct {
+	total Usage
+	mark  LiveMark // zero until LiveSince is called
+}
+
+func (c *liveCounter) count(e seglog.Extent, sign int64) {
+	c.total = c.total.plus(Usage{sign * int64(e.Length), sign})
+	if c.mark.changes != nil {
+		c.mark.changes.count(e, sign)
+	}
 }
 
 // A Resident is a body or a pending chunk that resides in the log. A chunk is pending until a
@@ -79,6 +106,32 @@ func (s *shard) Live() (map[uint64]Usage, error) {
 		return nil
 	})
 	return out, err
+}
+
+func (s *shard) LiveTotal() (total Usage, err error) {
+	err = s.read(func() error {
+		total = s.m.t.liveCounter().total
+		return nil
+	})
+	return total, err
+}
+
+func (s *shard) LiveSince(mark LiveMark) (changes map[uint64]Usage, next LiveMark, err error) {
+	err = s.read(func() error {
+		c := s.m.t.liveCounter()
+		switch mark {
+		case LiveMark{}:
+			changes = s.m.t.live()
+		case c.mark:
+			changes = *mark.changes
+		default:
+			return covey.Errorf(covey.Conflict, "shard %d no longer has the changes to its usage", s.cfg.Shard)
+		}
+		next = LiveMark{&usage{}}
+		c.mark = next
+		return nil
+	})
+	return changes, next, err
 }
 
 func (s *shard) Residents(segment uint64, after Resident, limit int) ([]Resident, error) {

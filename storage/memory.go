@@ -32,6 +32,7 @@ type memory struct {
 	former        memoryFormer
 	moved         map[moveKey]moveRow
 	used          usage
+	counter       liveCounter
 }
 
 // A memoryAccount indexes an account's mailboxes and subscriptions by name.
@@ -310,17 +311,24 @@ func (t *memory) dropQueued(uint64) {}
 // count adds the extents to (sign 1) or subtracts them from (sign -1) the segment usage.
 func (t *memory) count(list []seglog.Extent, sign int64) {
 	for _, e := range list {
-		t.used.count(e, sign)
+		t.countExtent(e, sign)
 	}
 }
 
-func (t *memory) addChunk(_ *upload, _ uint32, e seglog.Extent) { t.used.count(e, 1) }
+func (t *memory) addChunk(_ *upload, _ uint32, e seglog.Extent) { t.countExtent(e, 1) }
 
 func (t *memory) dropUpload(u *upload) {
 	for _, e := range u.chunks {
-		t.used.count(e, -1)
+		t.countExtent(e, -1)
 	}
 }
+
+func (t *memory) countExtent(e seglog.Extent, sign int64) {
+	t.used.count(e, sign)
+	t.counter.count(e, sign)
+}
+
+func (t *memory) liveCounter() *liveCounter { return &t.counter }
 
 func (t *memory) live() map[uint64]Usage { return maps.Clone(t.used) }
 
@@ -342,8 +350,8 @@ func (t *memory) moveBody(id covey.BodyID, from, to []seglog.Extent) {
 }
 
 func (t *memory) moveChunk(_ *upload, _ uint32, from, to seglog.Extent) {
-	t.used.count(from, -1)
-	t.used.count(to, 1)
+	t.countExtent(from, -1)
+	t.countExtent(to, 1)
 }
 
 func (t *memory) trim() {}

@@ -106,7 +106,7 @@ func (r *restorer) open() error {
 	for _, table := range []string{"resident", "segment"} {
 		r.d.change("DELETE FROM " + table).run()
 	}
-	r.d.used = usage{}
+	r.d.counter = liveCounter{}
 	r.w = newWalk(r.d)
 	return r.d.err
 }

@@ -39,11 +39,12 @@ func (s *shard) beginCopy(d *database, n uint64) (snapshot.Copy, error) {
 		return snapshot.Copy{}, err
 	}
 	head := snapshot.Header{Group: s.cfg.Shard, Index: s.m.meta.applied, Hash: s.m.meta.hash}
-	for _, u := range d.used {
-		head.Pieces += u.Extents
-		head.PieceBytes += u.Bytes
+	head.Pieces, head.PieceBytes = d.counter.total.Extents, d.counter.total.Bytes
+	segments := slices.Collect(maps.Keys(d.live()))
+	if d.err != nil {
+		return snapshot.Copy{}, d.err
 	}
-	hold := s.cfg.Log.Hold(slices.Collect(maps.Keys(d.used))...)
+	hold := s.cfg.Log.Hold(segments...)
 	file, size, err := d.source.Copy(snapshot.CopyName(d.path, n))
 	if err != nil {
 		hold.Release()

@@ -89,9 +89,9 @@ type database struct {
 	pending     pendingRows
 	staged      staging
 
-	used          usage
-	dirtySegments map[uint64]bool // segments whose database row is out of date
-	scratch       []byte
+	counter      liveCounter
+	unsavedUsage usage // changes that are not yet in table "segment"
+	scratch      []byte
 }
 
 type rowKey struct {
@@ -117,15 +117,14 @@ func openDatabase(cfg Config) (*database, error) {
 	}
 	d := &database{
 		conn: conn, source: snapshot.NewSource(cfg.FS, cfg.Path), path: cfg.Path, log: cfg.Logger, maxMailboxes: cfg.Mailboxes,
-		accountIDs:    accountSet{},
-		accounts:      map[covey.AccountID]*account{},
-		boxes:         map[covey.MailboxID]*mailbox{},
-		byName:        map[nameKey]*mailbox{},
-		rowCache:      recent.New[rowKey, cachedRow](maxCachedRows),
-		extentCache:   recent.New[covey.BodyID, []seglog.Extent](maxCachedRows),
-		staged:        newStaging(cfg.CacheBytes),
-		used:          usage{},
-		dirtySegments: map[uint64]bool{},
+		accountIDs:   accountSet{},
+		accounts:     map[covey.AccountID]*account{},
+		boxes:        map[covey.MailboxID]*mailbox{},
+		byName:       map[nameKey]*mailbox{},
+		rowCache:     recent.New[rowKey, cachedRow](maxCachedRows),
+		extentCache:  recent.New[covey.BodyID, []seglog.Extent](maxCachedRows),
+		staged:       newStaging(cfg.CacheBytes),
+		unsavedUsage: usage{},
 	}
 	d.setUp(cfg)
 	if d.err != nil {
@@ -259,8 +258,8 @@ func (d *database) load(m *machine) {
 	for q := d.query(filteredAccounts); q.next(); {
 		m.filtered.set(covey.AccountID(q.intAt(0)), true)
 	}
-	for q := d.query("SELECT number, bytes, extents FROM segment"); q.next(); {
-		d.used[uint64(q.intAt(0))] = Usage{q.intAt(1), q.intAt(2)}
+	for q := d.query("SELECT sum(bytes), sum(extents) FROM segment"); q.next(); {
+		d.counter.total = Usage{q.intAt(0), q.intAt(1)}
 	}
 	for q := d.query("SELECT node, boot, seq, n, time, extent FROM chunk ORDER BY time"); q.next(); {
 		id := covey.DeliveryID{Node: covey.NodeID(q.intAt(0)), Boot: uint64(q.intAt(1)), Seq: uint64(q.intAt(2))}

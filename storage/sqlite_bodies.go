@@ -2,6 +2,7 @@ package storage
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/wire"
@@ -56,8 +57,22 @@ func (d *database) removeResident(id covey.BodyID, list []seglog.Extent) {
 }
 
 func (d *database) count(e seglog.Extent, sign int64) {
-	d.used.count(e, sign)
-	d.dirtySegments[e.Segment] = true
+	d.counter.count(e, sign)
+	d.unsavedUsage.count(e, sign)
+}
+
+// flushUsage writes the changes to table "segment". The table is not cached, because on a large
+// node every shard has a row for nearly every segment.
+func (d *database) flushUsage() {
+	for _, number := range slices.Sorted(maps.Keys(d.unsavedUsage)) {
+		n := d.unsavedUsage[number]
+		d.change("INSERT INTO segment VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET bytes = bytes + excluded.bytes, extents = extents + excluded.extents").
+			int(int64(number)).int(n.Bytes).int(n.Extents).run()
+		if n.Extents < 0 {
+			d.change("DELETE FROM segment WHERE number = ?+0 AND bytes = 0 AND extents = 0").int(int64(number)).run()
+		}
+	}
+	clear(d.unsavedUsage)
 }
 
 func (d *database) ref(id covey.BodyID, delta int) {
@@ -105,7 +120,15 @@ func (d *database) dropUpload(u *upload) {
 	}
 }
 
-func (d *database) live() map[uint64]Usage { return maps.Clone(d.used) }
+func (d *database) liveCounter() *liveCounter { return &d.counter }
+
+func (d *database) live() map[uint64]Usage {
+	all := maps.Clone(d.unsavedUsage)
+	for q := d.query("SELECT number, bytes, extents FROM segment"); q.next(); {
+		all.add(uint64(q.intAt(0)), Usage{q.intAt(1), q.intAt(2)})
+	}
+	return all
+}
 
 func (d *database) residents(segment uint64, after covey.BodyID, limit int) []covey.BodyID {
 	var list []covey.BodyID

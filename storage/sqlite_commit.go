@@ -74,14 +74,7 @@ func (d *database) flush(m *machine) {
 	d.flushPending()
 	slices.SortFunc(d.dirty, func(a, b *mailbox) int { return cmp.Compare(a.ID, b.ID) })
 	d.flushCounts()
-	for number := range d.dirtySegments {
-		if n, ok := d.used[number]; ok {
-			d.change("REPLACE INTO segment VALUES (?, ?, ?)").int(int64(number)).int(n.Bytes).int(n.Extents).run()
-		} else {
-			d.change("DELETE FROM segment WHERE number = ?+0").int(int64(number)).run()
-		}
-	}
-	clear(d.dirtySegments)
+	d.flushUsage()
 	d.flushUnconfirmed(&m.unconfirmed)
 	d.flushConfirmed(&m.confirmed)
 	d.flushTotal(m.outgoing)

@@ -476,7 +476,7 @@ func TestCheckFinds(t *testing.T) {
 			s.Apply([]seglog.Command{deliver(1, 1)})
 			switch tables := s.m.t.(type) {
 			case *database:
-				tables.used[1] = Usage{5, 1}
+				tables.unsavedUsage.add(1, Usage{Bytes: 1})
 			case *memory:
 				tables.used[1] = Usage{5, 1}
 				tables.boxes[1].row.Unseen++

@@ -189,6 +189,7 @@ type conversationTables interface {
 type locationTables interface {
 	// live returns the space that bodies and chunks use in each log segment.
 	live() map[uint64]Usage
+	liveCounter() *liveCounter
 
 	// residents returns a page of the bodies that have extents in a segment, in ascending order and
 	// starting after the given ID.

@@ -23,9 +23,10 @@ func Check(cfg Config) []error {
 	}
 	var errs []error
 	var prev *checker
+	d := newDecoder()
 	for i, n := range numbers {
 		c := &checker{number: n, newest: i == len(numbers)-1}
-		if err := c.check(cfg); err != nil {
+		if err := c.check(cfg, d); err != nil {
 			c.report(covey.KindOf(err), "%w", err)
 		}
 		if prev != nil && prev.number == n-1 && prev.end > 0 && c.prevEnd > 0 && prev.end != c.prevEnd {
@@ -52,18 +53,30 @@ func (c *checker) report(kind covey.Kind, format string, args ...any) {
 	c.errs = append(c.errs, covey.Errorf(kind, "segment %d: %w", c.number, err))
 }
 
-func (c *checker) check(cfg Config) error {
+func (c *checker) check(cfg Config, d *decoder) error {
 	f, err := cfg.FS.Open(filepath.Join(cfg.Dir, segmentName(c.number)), os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	h, start, err := readHeader(f, c.number)
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	s := &segment{number: c.number}
+	if err := s.identify(f, size, make([]byte, headerRead)); err != nil {
+		return err
+	}
+	f = s.original(f, d)
+	if z, ok := f.(*compressedFile); ok && !c.blocks(z) {
+		return nil
+	}
+	h, err := readHeader(f, s)
 	if err != nil {
 		return err
 	}
 	c.prevEnd = h.prevEnd
-	sc, err := newScanner(f, h.salt, start)
+	sc, err := newScanner(f, s.salt, s.start)
 	if err != nil {
 		return err
 	}
@@ -73,7 +86,7 @@ func (c *checker) check(cfg Config) error {
 	}
 	if cause == nil {
 		c.end = sc.off
-		c.footer(f, &segment{number: c.number, salt: h.salt, start: start, size: sc.size})
+		c.footer(f, s)
 		return nil
 	}
 	if !c.newest {
@@ -85,6 +98,51 @@ func (c *checker) check(cfg Config) error {
 		c.report(covey.Corrupt, "corruption at offset %d: %w, though it was on stable storage up to %d", sc.off, cause, synced)
 	}
 	return err
+}
+
+// blocks checks the structure of a compressed segment, and reports whether all its blocks are
+// readable.
+func (c *checker) blocks(f *compressedFile) bool {
+	if c.newest {
+		c.report(covey.Corrupt, "%w", errCompressedNewest())
+	}
+	for _, err := range f.checkCopies() {
+		c.report(covey.KindOf(err), "%w", err)
+	}
+	table, err := f.loadTable()
+	if err != nil {
+		c.report(covey.KindOf(err), "no block is readable: %w", err)
+		return false
+	}
+	ok, buf := true, f.decoder.buffer()
+	defer f.decoder.buffers.Put(buf)
+	for i := range table {
+		k := &table[i]
+		if err := asCorrupt(f.readBlock(k, buf)); err != nil {
+			c.report(covey.KindOf(err), "corruption at offset %d: %d bytes are unreadable: %w", k.offset, k.length, err)
+			ok = false
+		}
+	}
+	return ok
+}
+
+// checkCopies returns an error for each copy of the preamble or the table that is corrupt.
+func (f *compressedFile) checkCopies() []error {
+	blocks := f.blocks()
+	offsets, err := f.tableOffsets(blocks)
+	if err != nil {
+		return []error{err}
+	}
+	var errs []error
+	for i, at := range []int64{0, offsets[1] + tableSize(blocks)} {
+		_, err := readPreambleAt(f.File, at, f.number)
+		for _, err := range []error{err, f.readTableAt(offsets[i], blocks)} {
+			if err != nil {
+				errs = append(errs, fmt.Errorf("copy %d of 2: %w", i+1, err))
+			}
+		}
+	}
+	return errs
 }
 
 // records reads all records up to the footer, and returns an error for the first invalid one. A

@@ -1,6 +1,7 @@
 package seglog
 
 // Segment format, version 1. Numbers are little endian, and checksums are CRC32C (Castagnoli).
+// format_compressed.go describes version 2, which is a version 1 segment in compressed blocks.
 //
 // A segment file is named by its number as sixteen hexadecimal digits, followed by ".log". Numbers
 // increase and are never reused. A segment is created with the suffix ".new" and renamed once its
@@ -277,7 +278,7 @@ func headerLength(p []byte) (int, error) {
 		return 0, covey.Errorf(covey.Corrupt, "not a Covey log segment")
 	}
 	if v := binary.LittleEndian.Uint32(p[8:]); v != version {
-		return 0, covey.Errorf(covey.Corrupt, "segment has version %d, but this binary reads version %d", v, version)
+		return 0, covey.Errorf(covey.Corrupt, "segment has version %d, but this binary reads versions %d and %d", v, version, versionCompressed)
 	}
 	n := binary.LittleEndian.Uint32(p[12:])
 	if n < headerFixed || n > maxHeader || n%align != 0 {
@@ -286,13 +287,21 @@ func headerLength(p []byte) (int, error) {
 	return int(n), nil
 }
 
-func parseHeader(p []byte) (*header, error) {
+// verifyHeader checks the length and checksum of the header p.
+func verifyHeader(p []byte) error {
 	n, err := headerLength(p)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if len(p) != n || binary.LittleEndian.Uint32(p[44:]) != fileHeaderChecksum(p) {
-		return nil, covey.Errorf(covey.Corrupt, "segment header does not match its checksum")
+		return covey.Errorf(covey.Corrupt, "segment header does not match its checksum")
+	}
+	return nil
+}
+
+func parseHeader(p []byte) (*header, error) {
+	if err := verifyHeader(p); err != nil {
+		return nil, err
 	}
 	r := wire.NewReader(p[16:44])
 	h := &header{number: r.Uint64(), salt: r.Uint64(), prevEnd: int64(r.Uint64())}

@@ -131,7 +131,7 @@ func (l *Log) infoLocked(s *segment) SegmentInfo {
 	if !info.Compressed {
 		info.Disk = info.Size + info.Spare
 	}
-	if s.modified != 0 {
+	if s.sealed && s.modified != 0 {
 		info.Modified = time.Unix(0, s.modified)
 	}
 	return info

@@ -27,8 +27,8 @@ type event struct {
 }
 
 // recover rebuilds the in-memory index from disk. It reads the newest segment in full, because that
-// segment may end in a partly written batch. For older segments it reads the header and, if they
-// hold entries that are still kept, the footer.
+// segment may end in a partly written batch. For older segments it verifies the header and, if they
+// may hold entries that are still kept, reads the footer.
 func (l *Log) recover() error {
 	if err := l.cfg.FS.MkdirAll(l.cfg.Dir, 0o700); err != nil {
 		return err
@@ -44,10 +44,14 @@ func (l *Log) recover() error {
 	if len(numbers) == 0 {
 		return nil
 	}
-	for _, n := range numbers {
-		l.segments = append(l.segments, &segment{number: n})
+	l.segments = make([]*segment, len(numbers))
+	for i, n := range numbers {
+		l.segments[i] = &segment{number: n}
 	}
 	l.newest = l.segments[len(l.segments)-1]
+	if err := l.survey(); err != nil {
+		return err
+	}
 	r := &recovery{log: l, first: make(map[covey.ShardID]uint64)}
 	if err := r.readNewest(); err != nil {
 		return fmt.Errorf("segment %d: %w", l.newest.number, err)
@@ -94,21 +98,13 @@ func listSegments(fsys durable.FS, dir string, discard func(name string) error) 
 	return numbers, nil
 }
 
-// openSegment opens a segment and initializes it from its header.
-func (r *recovery) openSegment(s *segment) (*header, durable.File, error) {
+// header returns a segment's header.
+func (r *recovery) header(s *segment) (*header, error) {
 	f, err := r.log.open(s)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	h, n, err := readHeader(f, s.number)
-	if err != nil {
-		return nil, nil, err
-	}
-	s.salt, s.start = h.salt, n
-	if s.size, err = f.Size(); err != nil {
-		return nil, nil, err
-	}
-	return h, f, nil
+	return readHeader(f, s)
 }
 
 func parseVote(p []byte) (uint64, error) {
@@ -121,7 +117,11 @@ func parseVote(p []byte) (uint64, error) {
 // index.
 func (r *recovery) readNewest() error {
 	s := r.log.newest
-	h, f, err := r.openSegment(s)
+	f, err := r.log.open(s)
+	if err != nil {
+		return err
+	}
+	h, err := readHeader(f, s)
 	if err != nil {
 		return err
 	}
@@ -264,30 +264,29 @@ func (r *recovery) truncateTail(sc *scanner, cause error) error {
 	return nil
 }
 
-// readOlder loads the entries of all segments except the newest.
+// readOlder loads the entries that are still kept from all segments except the newest.
 func (r *recovery) readOlder() error {
 	l := r.log
 	for id, index := range r.first {
 		l.groups[id] = &Group{id: id, log: l, prev: position{index: index}}
 	}
-	older := l.segments[:len(l.segments)-1]
-	var h *header
-	for i, s := range older {
-		if h == nil {
-			var err error
-			if h, _, err = r.openSegment(s); err != nil {
-				return fmt.Errorf("segment %d: %w", s.number, err)
-			}
+	// Go back to the newest header in which no group has an entry that is still kept. That header
+	// truncates whatever earlier segments hold, so they need not be read.
+	i, h := len(l.segments)-1, r.h
+	for i > 0 && r.needed(h) {
+		i--
+		var err error
+		if h, err = r.header(l.segments[i]); err != nil {
+			return fmt.Errorf("segment %d: %w", l.segments[i].number, err)
 		}
-		next := r.h
-		if i+1 < len(older) {
-			var err error
-			if next, _, err = r.openSegment(older[i+1]); err != nil {
-				return fmt.Errorf("segment %d: %w", older[i+1].number, err)
-			}
+	}
+	for ; i < len(l.segments)-1; i++ {
+		next, err := r.header(l.segments[i+1])
+		if err != nil {
+			return fmt.Errorf("segment %d: %w", l.segments[i+1].number, err)
 		}
-		if err := r.load(s, h, next); err != nil {
-			return fmt.Errorf("segment %d: %w", s.number, err)
+		if err := r.load(l.segments[i], h, next); err != nil {
+			return fmt.Errorf("segment %d: %w", l.segments[i].number, err)
 		}
 		h = next
 	}
@@ -296,11 +295,7 @@ func (r *recovery) readOlder() error {
 
 // load loads the entries of a sealed segment, given its header and that of the following segment.
 func (r *recovery) load(s *segment, h, next *header) error {
-	s.sealed, s.end = true, s.size
 	r.truncateToHeader(h)
-	if !r.needed(next) {
-		return nil
-	}
 	items, err := r.log.readItems(s, next)
 	if err != nil {
 		return err

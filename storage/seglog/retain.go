@@ -1,7 +1,6 @@
 package seglog
 
 import (
-	"path/filepath"
 	"slices"
 	"sort"
 
@@ -126,8 +125,11 @@ func (l *Log) Remove(number uint64) error {
 	if err := l.unlist(s); err != nil {
 		return err
 	}
+	err = l.discard(l.path(number))
+	// Close the file only now. Before the unlink a reader could reopen it, and its descriptor would
+	// keep the disk space in use.
 	l.files.drop(s)
-	if err := l.discard(filepath.Join(l.cfg.Dir, segmentName(number))); err != nil {
+	if err != nil {
 		return l.fail(err)
 	}
 	if err := l.cfg.FS.SyncDir(l.cfg.Dir); err != nil {

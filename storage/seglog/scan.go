@@ -42,9 +42,10 @@ func (s *scanner) window(off int64, n int) ([]byte, error) {
 			s.buf = make([]byte, m)
 		}
 		s.buf, s.bufOff = s.buf[:m], off
-		if err := readFull(s.file, s.buf, off); err != nil {
-			s.buf = s.buf[:0]
-			return nil, err
+		// An error in the bytes that are only read ahead, such as a corrupt block, does not count.
+		got, err := s.file.ReadAt(s.buf, off)
+		if s.buf = s.buf[:got]; got < n {
+			return nil, shortRead(err)
 		}
 	}
 	return s.buf[off-s.bufOff:][:n], nil

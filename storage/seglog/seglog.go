@@ -7,7 +7,8 @@
 // stored. Writes go to the "active" segment; full segments are "sealed". Space is reclaimed in
 // whole segments: the caller copies live bodies to the active segment with CopyBodies, reports its
 // checkpoints with Applied, and calls Remove. A Hold protects segments that are being read, or are
-// being filled with bodies from another node.
+// being filled with bodies from another node. Compress shrinks a sealed segment without changing
+// the location of anything in it.
 //
 // Limits: 256 MiB per entry, 1 GiB per batch, 2 GiB per segment, 65,536 groups.
 package seglog
@@ -23,6 +24,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
@@ -63,9 +66,13 @@ func (c *Config) validate() error {
 
 // A Log is an open log. It is safe for concurrent use; writes are serialized.
 //
-// Lock order: write, mu, Group.mu, files.mu.
+// Lock order: compress, write, mu, Group.mu, files.mu.
 type Log struct {
-	cfg Config
+	cfg     Config
+	decoder *decoder
+
+	compress sync.Mutex // serializes Compress
+	encoder  func() (*zstd.Encoder, error)
 
 	write      sync.Mutex // serializes writes; guards the fields up to mu
 	active     *segment   // receives the next batch; nil if one must be created first
@@ -99,6 +106,7 @@ func Open(cfg Config) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{cfg: cfg, groups: make(map[covey.ShardID]*Group), held: make(map[uint64]int), failed: make(chan struct{})}
+	l.decoder, l.encoder = newDecoder(), sync.OnceValues(newEncoder)
 	l.cache.limit = cfg.CacheBytes
 	l.keep.Store(cfg.Keep)
 	if err := l.recover(); err != nil {
@@ -165,6 +173,14 @@ func (l *Log) fail(err error) error {
 // Close syncs the log, writes a sync marker, and closes the files. Groups and extents must not be
 // read afterwards. Close is idempotent.
 func (l *Log) Close() error {
+	err := l.close()
+	// A Compress fails at its next read. Wait until it has removed its temporary file.
+	l.compress.Lock()
+	defer l.compress.Unlock()
+	return err
+}
+
+func (l *Log) close() error {
 	l.write.Lock()
 	defer l.write.Unlock()
 	l.mu.RLock()
@@ -206,7 +222,7 @@ func newSalt() (uint64, error) {
 // An Extent locates a range of bytes in this node's log. It is meaningless on other nodes.
 type Extent struct {
 	Segment uint64 // number of the segment file
-	Offset  uint32 // of the first byte, from the start of the file
+	Offset  uint32 // of the first byte, from the start of the uncompressed file
 	Length  uint32 // in bytes
 	Sum     uint32 // CRC32C (Castagnoli) of the bytes; 0 means unknown, and disables the check
 }

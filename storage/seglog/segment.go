@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -29,9 +30,11 @@ type segment struct {
 	modified int64 // SegmentInfo.Modified in Unix nanoseconds; 0 if unknown
 	sealed   bool
 
-	marked int64 // end of the last sync marker; see writeSyncMarker
+	// Guarded by files.mu.
+	footer uint32       // preamble.footer if the file is compressed, and otherwise 0
+	file   durable.File // nil if not open; reads return the original bytes even if it is compressed
 
-	file durable.File // nil if not open; guarded by files.mu
+	marked int64 // end of the last sync marker; see writeSyncMarker
 }
 
 // length returns SegmentInfo.Size.
@@ -57,6 +60,8 @@ const maxOpen = 128
 
 func segmentName(number uint64) string { return fmt.Sprintf("%016x%s", number, segmentSuffix) }
 
+func (l *Log) path(number uint64) string { return filepath.Join(l.cfg.Dir, segmentName(number)) }
+
 func parseSegmentName(name string) (uint64, bool) {
 	hex, ok := strings.CutSuffix(name, segmentSuffix)
 	if !ok || len(hex) != 16 {
@@ -77,13 +82,22 @@ func (l *Log) open(s *segment) (durable.File, error) {
 	if l.files.closed {
 		return nil, covey.Errorf(covey.Unavailable, "log is closed")
 	}
-	f, err := l.cfg.FS.Open(filepath.Join(l.cfg.Dir, segmentName(s.number)), os.O_RDWR, 0)
+	f, err := l.cfg.FS.Open(l.path(s.number), os.O_RDWR, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open segment %d: %w", s.number, err)
 	}
-	s.file = f
+	s.file = s.original(f, l.decoder)
 	l.files.addLocked(s)
-	return f, nil
+	return s.file, nil
+}
+
+// original returns a view of the segment's file that has the bytes of an uncompressed segment.
+func (s *segment) original(f durable.File, d *decoder) durable.File {
+	if s.footer == 0 {
+		return f
+	}
+	p := preamble{number: s.number, salt: s.salt, start: s.start, footer: int64(s.footer), size: s.size}
+	return &compressedFile{File: f, preamble: p, decoder: d}
 }
 
 // pin exempts the active segment's open file from the limit, so that it is not closed.
@@ -108,11 +122,21 @@ func (fs *files) addLocked(s *segment) {
 	}
 }
 
+// drop closes a segment's file.
 func (fs *files) drop(s *segment) {
-	fs.pin(s)
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	fs.closeLocked(s)
+	if f := fs.detachLocked(s); f != nil {
+		f.Close()
+	}
+}
+
+// detachLocked forgets a segment's open file and returns it, or nil. The caller must close it.
+func (fs *files) detachLocked(s *segment) durable.File {
+	fs.opened = slices.DeleteFunc(fs.opened, func(t *segment) bool { return t == s })
+	f := s.file
+	s.file = nil
+	return f
 }
 
 func (fs *files) closeLocked(s *segment) {
@@ -122,37 +146,47 @@ func (fs *files) closeLocked(s *segment) {
 	}
 }
 
-// readHeader reads and checks the header of a segment file.
-func readHeader(f durable.File, number uint64) (*header, int64, error) {
-	size, err := f.Size()
+// headerRead is the size of the first read of a header. Most headers are shorter.
+const headerRead = 4 << 10
+
+// readHeader reads, checks and decodes the header of a segment.
+func readHeader(f durable.File, s *segment) (*header, error) {
+	// Reading no more than the header avoids the next block of a compressed segment.
+	p, err := readHeaderBytes(f, s.size, s.number, make([]byte, s.start))
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-	p := make([]byte, min(size, 4<<10))
+	return parseHeader(p)
+}
+
+// readHeaderBytes reads and checks the header of a file with the given size, into buf if it fits.
+// If the header is invalid, it also returns the bytes that it read.
+func readHeaderBytes(f durable.File, size int64, number uint64, buf []byte) ([]byte, error) {
+	p := buf[:min(size, int64(len(buf)))]
 	if err := readFull(f, p, 0); err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	n, err := headerLength(p)
 	if err != nil {
-		return nil, 0, err
+		return p, err
 	}
 	if int64(n) > size {
-		return nil, 0, covey.Errorf(covey.Corrupt, "segment header is truncated")
+		return p, covey.Errorf(covey.Corrupt, "segment header is truncated")
 	}
 	if n > len(p) {
 		p = make([]byte, n)
 		if err := readFull(f, p, 0); err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 	}
-	h, err := parseHeader(p[:n])
-	if err != nil {
-		return nil, 0, err
+	p = p[:n]
+	if err := verifyHeader(p); err != nil {
+		return p, err
 	}
-	if h.number != number {
-		return nil, 0, covey.Errorf(covey.Corrupt, "file holds segment %d", h.number)
+	if n := binary.LittleEndian.Uint64(p[16:]); n != number {
+		return p, covey.Errorf(covey.Corrupt, "file holds segment %d", n)
 	}
-	return h, int64(n), nil
+	return p, nil
 }
 
 // readFull fills p from offset. It returns io.ErrUnexpectedEOF if the file is too short.
@@ -161,6 +195,11 @@ func readFull(f io.ReaderAt, p []byte, offset int64) error {
 	if n == len(p) {
 		return nil
 	}
+	return shortRead(err)
+}
+
+// shortRead returns the error for a ReadAt that returned too few bytes and err.
+func shortRead(err error) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
@@ -185,28 +224,42 @@ func (l *Log) readItems(s *segment, next *header) ([]item, error) {
 	if end == 0 && next != nil && next.number == s.number+1 {
 		end = next.prevEnd
 	}
+	if end == 0 && int64(s.footer) < s.size {
+		end = int64(s.footer)
+	}
 	return scanItems(f, s, end)
+}
+
+// readTrailer returns the offset of a sealed segment's footer.
+func readTrailer(f io.ReaderAt, s *segment) (int64, error) {
+	off := s.size - recordHeader
+	if off < s.start || off%align != 0 {
+		return 0, errShort
+	}
+	var p [recordHeader]byte
+	if err := readFull(f, p[:], off); err != nil {
+		return 0, err
+	}
+	t, err := parseRecord(p[:], s.salt, off)
+	if err != nil {
+		return 0, err
+	}
+	if t.kind != kindTrailer || int64(t.index) < s.start || int64(t.index) > off-recordHeader {
+		return 0, errFields
+	}
+	return int64(t.index), nil
 }
 
 // readFooter reads a sealed segment's footer. It also returns the offset at which the records end,
 // even if the footer is corrupt, or 0 if the trailer is corrupt.
 func readFooter(f durable.File, s *segment) (end int64, items []item, err error) {
-	sc, err := newScanner(f, s.salt, s.size-recordHeader)
+	if end, err = readTrailer(f, s); err != nil {
+		return 0, nil, err
+	}
+	sc, err := newScanner(f, s.salt, end)
 	if err != nil {
 		return 0, nil, err
 	}
-	if sc.off < s.start || sc.off%align != 0 {
-		return 0, nil, errShort
-	}
-	t, err := sc.head()
-	if err != nil {
-		return 0, nil, err
-	}
-	if t.kind != kindTrailer || int64(t.index) < s.start || int64(t.index) > sc.off-recordHeader {
-		return 0, nil, errFields
-	}
-	end = int64(t.index)
-	sc.off = end
 	r, err := sc.head()
 	if err != nil {
 		return end, nil, err

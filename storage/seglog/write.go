@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -279,7 +278,7 @@ func (l *Log) create(h *header, size int64) (*segment, error) {
 	if h.salt, err = newSalt(); err != nil {
 		return nil, err
 	}
-	name := filepath.Join(l.cfg.Dir, segmentName(h.number))
+	name := l.path(h.number)
 	data := h.encode()
 	f, err := l.cfg.FS.Open(name+newSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {

@@ -8,6 +8,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,6 +112,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 		cfg: cfg, sys: sys.withDefaults(), log: cfg.Logger.With("component", "node"), started: time.Now(), metrics: prometheus.NewRegistry(),
 		charted: prometheus.NewRegistry(), conns: serve.NewMetrics(), table: route.NewTable(), led: make(map[covey.ShardID]bool),
 	}
+	n.cfg.Limits.SegmentSize = cmp.Or(sys.SegmentSize, cfg.Limits.SegmentSize)
 	n.work, n.cancelWork = context.WithCancel(context.Background())
 	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n.memory = newBudgets(cfg.Limits.MemoryLimit())

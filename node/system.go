@@ -39,6 +39,10 @@ type System struct {
 	// StandbyTimeout is how long the main node of a pair waits for its standby at startup. The default
 	// is 30 seconds.
 	StandbyTimeout time.Duration
+
+	// SegmentSize replaces [limits] segment_size, and may be as small as 4 KiB, so that a test can
+	// have as many segments as a large node.
+	SegmentSize int64
 }
 
 func (sys System) withDefaults() System {

@@ -31,7 +31,7 @@ func unknownVariables(environ []string) (warnings []string) {
 	known := knownVariables()
 	for _, entry := range environ {
 		name, _, _ := strings.Cut(entry, "=")
-		if !strings.HasPrefix(name, variablePrefix) || strings.Contains(name, "_SERVICE_") || strings.Contains(name, "_PORT") {
+		if !strings.HasPrefix(name, variablePrefix) || strings.Contains(name, "_SERVICE_") || strings.Contains(name, "_PORT") || name == testSegmentVariable {
 			continue
 		}
 		best, distance := nearest(name, known)

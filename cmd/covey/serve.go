@@ -83,7 +83,7 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 			log.Warn("cannot restore the owner of files that root created in the data directory", "err", err)
 		}
 	}()
-	n, err := node.Start(ctx, cfg)
+	n, err := startServing(ctx, cfg)
 	if isNew && err != nil && hasNode(cfg.Node.Data) { // the node was created, even though it did not start
 		fmt.Fprintln(io.err, newNodeNotice(cfg))
 		c.recordStart(src, cfg, isNew)
@@ -116,6 +116,22 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 	return keepRunning(ctx, n, cfg)
 }
 
+// testSegmentVariable sets the size of log segments in bytes, ignoring the minimum of [limits]
+// segment_size. It is only for tests, which use it to get many segments from little mail.
+const testSegmentVariable = "COVEY_TEST_SEGMENT_SIZE"
+
+// startServing starts the node of covey serve.
+func startServing(ctx context.Context, cfg node.Config) (_ *node.Node, err error) {
+	var sys node.System
+	if text := os.Getenv(testSegmentVariable); text != "" {
+		if sys.SegmentSize, err = strconv.ParseInt(text, 10, 64); err != nil {
+			return nil, fmt.Errorf("%s is %q: expected a number of bytes", testSegmentVariable, text)
+		}
+		cfg.Logger.Warn(testSegmentVariable+" is set: use it only for tests", "bytes", sys.SegmentSize)
+	}
+	return node.StartOn(ctx, cfg, sys)
+}
+
 // keepRunning waits until ctx is canceled or the node fails, and stops the node. It restarts the node
 // when a recovery requires that.
 func keepRunning(ctx context.Context, n *node.Node, cfg node.Config) error {
@@ -130,7 +146,7 @@ func keepRunning(ctx context.Context, n *node.Node, cfg node.Config) error {
 		if !errors.Is(err, node.ErrRestart) {
 			return err
 		}
-		if n, err = node.Start(ctx, cfg); err != nil {
+		if n, err = startServing(ctx, cfg); err != nil {
 			if ctx.Err() != nil { // the next start continues the recovery
 				return nil
 			}

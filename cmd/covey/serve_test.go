@@ -103,6 +103,31 @@ func TestServeSaysWhyNot(t *testing.T) {
 	}
 }
 
+// Only the variable for tests allows segments below the configurable minimum.
+func TestServeWithTestSegments(t *testing.T) {
+	dir := t.TempDir()
+	for _, s := range []string{"SMTP", "SUBMISSION", "SUBMISSIONS", "LMTP", "IMAP", "IMAPS", "POP3", "POP3S", "METRICS", "PEER", "GOSSIP"} {
+		t.Setenv("COVEY_LISTEN_"+s, "")
+	}
+	t.Setenv("COVEY_LISTEN_SMTP", "127.0.0.1:0")
+	t.Setenv("COVEY_CLUSTER_SHARDS", "1")
+	t.Setenv("COVEY_LIMITS_DISK_RESERVE", "1048576")
+	t.Setenv(testSegmentVariable, "small")
+	if r := covey(t, "", "serve", "--data", dir); r.code != 1 || !strings.Contains(r.err, testSegmentVariable) {
+		t.Errorf("got %+v", r)
+	}
+	t.Setenv(testSegmentVariable, "16384")
+	out, errs, end := inBackground(t, "serve", "--data", dir)
+	out.await(t, "ready\n")
+	end()
+	if info, err := os.Stat(filepath.Join(dir, "log", "0000000000000001.log")); err != nil || info.Size() > 32<<10 {
+		t.Errorf("first segment: %v, %v", info, err)
+	}
+	if log := errs.String(); !strings.Contains(log, "only for tests") || strings.Contains(log, "unknown environment variable") {
+		t.Errorf("log:\n%s", log)
+	}
+}
+
 // A folder that is in use may not be the one that was meant: it is said who named it.
 func TestServeSaysWhoNamedTheFolder(t *testing.T) {
 	t.Setenv("COVEY_NODE_DATA", serve(t))

@@ -42,9 +42,9 @@ func clusterRows() []row {
 
 // allRows returns every row that can be run by name. The "intake" row is in neither "all" nor
 // "cluster", because it needs an older binary, and neither is "spam", which needs a corpus.
-// The "trained" row is a variant of "inbound".
+// The "trained" row is a variant of "inbound", and "segments" needs a store of its own.
 func allRows() []row {
-	return slices.Concat(rows(), clusterRows(), []row{spamRow, intakeRow, trainedRow})
+	return slices.Concat(rows(), clusterRows(), []row{spamRow, intakeRow, trainedRow, segmentsRow})
 }
 
 // A figure is one measured value and its goal.

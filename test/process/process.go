@@ -20,8 +20,8 @@ import (
 )
 
 // startTimeout limits how long a node may take to become ready. It is generous because CI machines
-// are slow and shared.
-const startTimeout = 60 * time.Second
+// are slow and shared, and because test/figures has to measure a start that misses its goal.
+const startTimeout = 3 * time.Minute
 
 // Build compiles cmd/covey into dir and returns the binary's path.
 func Build(dir string) (string, error) {

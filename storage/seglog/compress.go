@@ -107,7 +107,8 @@ func (f *originalFile) ReadAt(p []byte, offset int64) (int, error) {
 }
 
 func newEncoder() (*zstd.Encoder, error) {
-	// Without entropy coding of literals, blocks of base64 would not shrink at all.
+	// On mail, the default level stores 5% less than the fastest. The next level would save 2% more,
+	// for twice the memory. Without entropy coding of literals, base64 would not shrink at all.
 	return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedDefault), zstd.WithAllLitEntropyCompression(true),
 		zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(blockSize), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
 }

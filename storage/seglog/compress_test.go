@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/base64"
 	"math/rand/v2"
+	"strconv"
+	"sync/atomic"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -93,4 +95,61 @@ func TestCompressKeepsEveryByte(t *testing.T) {
 		disk.Crash(0)
 		l = openTest(t, l.cfg)
 	}
+}
+
+// Small reads of one block cost one disk read, and the cache stays within its limit.
+func TestBlockCache(t *testing.T) {
+	disk, base, want := sealedLog(t, entries(1, 1, maxCachedBlocks+5, blockSize))
+	mustCompress(t, base, 1)
+	var reads atomic.Int64
+	l := openOn(t, base, &durabletest.Watched{FS: disk, Read: func(string) { reads.Add(1) }})
+	reads.Store(0)
+	p := make([]byte, 4000)
+	for offset := 0; offset+len(p) < len(want); offset += len(p) {
+		if err := l.Read(Extent{Segment: 1, Offset: uint32(offset), Length: uint32(len(p))}, p); err != nil || !bytes.Equal(p, want[offset:][:len(p)]) {
+			t.Fatalf("wrong bytes at %d: %v", offset, err)
+		}
+	}
+	if blocks := len(tableOf(t, l, 1)); int(reads.Load()) > blocks || len(l.decoder.recent) != maxCachedBlocks {
+		t.Errorf("%d reads for %d blocks, of which %d are cached", reads.Load(), blocks, len(l.decoder.recent))
+	}
+}
+
+// BenchmarkSmallRead reads 4 KiB of text at a time. Nearly every read misses the block cache.
+func BenchmarkSmallRead(b *testing.B) {
+	l, err := Open(Config{Dir: b.TempDir()})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer l.Close()
+	rnd := rand.New(rand.NewPCG(1, 2))
+	words := rand.NewZipf(rnd, 1.1, 1, 1<<20) // shrinks about as much as mail does
+	bodies := make([][]byte, 8000)
+	for i := range bodies {
+		for len(bodies[i]) < 4<<10 {
+			bodies[i] = append(strconv.AppendUint(bodies[i], words.Uint64()*7919, 26), ' ')
+		}
+	}
+	places, err := l.Hold().Append(bodies)
+	if err == nil {
+		_, err = l.Seal()
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+	read := func(b *testing.B) {
+		p := make([]byte, 5<<10)
+		b.ReportAllocs()
+		for b.Loop() {
+			e := places[rnd.IntN(len(places))]
+			if err := l.Read(e, p[:e.Length]); err != nil {
+				b.Fatal(err)
+			}
+		}
+	}
+	b.Run("plain", read)
+	if err := l.Compress(b.Context(), 1); err != nil {
+		b.Fatal(err)
+	}
+	b.Run("compressed", read)
 }

@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -50,7 +51,7 @@ func (r *rig) open() error {
 			return err
 		}
 	}
-	return r.readBodies()
+	return errors.Join(r.readBodies(), checkInfos(l))
 }
 
 // settle finds out how much of what was not synced is there.
@@ -112,7 +113,15 @@ func (r *rig) synced() {
 
 // act does one thing at random.
 func (r *rig) act() error {
-	switch n := r.rnd.IntN(20); {
+	switch n := r.rnd.IntN(24); {
+	case n >= 21:
+		return r.compress()
+	case n == 20:
+		_, err := r.log.Seal()
+		if err == nil {
+			r.synced()
+		}
+		return err
 	case n < 14:
 		b := r.batch()
 		return r.write(b, r.rnd.IntN(4) > 0)
@@ -179,6 +188,7 @@ func (r *rig) checkpoint() error {
 	g.applied = g.applied + 1 + r.rnd.Uint64N(index-g.applied)
 	sure.applied = g.applied
 	r.log.Applied(id, g.applied)
+	r.log.Group(id).SetReplicated(r.rnd.Uint64N(g.last() + 1))
 	// Bodies of applied entries are referred to.
 	first, _ := r.log.Group(id).FirstIndex()
 	for i := first; i <= g.applied; i++ {
@@ -240,6 +250,18 @@ func (r *rig) remove() error {
 	return nil
 }
 
+// compress compresses a segment, whether or not its entries are applied.
+func (r *rig) compress() error {
+	infos := r.log.Segments()
+	if len(infos) < 2 {
+		return nil
+	}
+	if err := r.log.Compress(context.Background(), infos[r.rnd.IntN(len(infos)-1)].Number); err != nil {
+		return err
+	}
+	return r.readBodies()
+}
+
 // crash kills the process or cuts the power, and sometimes cuts it again while
 // the log recovers.
 func (r *rig) crash() error {
@@ -272,7 +294,7 @@ func (r *rig) run(n int) error {
 			}
 			return err
 		}
-		if err := r.now.match(r.log); err != nil {
+		if err := errors.Join(r.now.match(r.log), checkInfos(r.log)); err != nil {
 			return fmt.Errorf("while running: %w", err)
 		}
 	}

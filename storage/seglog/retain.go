@@ -66,6 +66,20 @@ func (l *Log) horizon() uint64 {
 	return l.segments[i].number
 }
 
+// expire discards the applied entries that every member has, if they are beyond the horizon. A
+// quiet group never reaches Keep, and as long as it keeps one old entry, Open must read the footers
+// of all later segments.
+func (l *Log) expire() {
+	horizon := l.horizon()
+	for _, id := range l.Groups() {
+		g := l.Group(id)
+		end, _ := g.within(horizon)
+		g.mu.Lock()
+		g.compactLocked(min(end, g.applied, g.replicated.Load()))
+		g.mu.Unlock()
+	}
+}
+
 // Unapplied returns the groups that have entries in a segment beyond their last checkpoint (see
 // Applied).
 func (l *Log) Unapplied(segment uint64) []covey.ShardID {

@@ -90,8 +90,11 @@ func (s *segment) identify(f durable.File, size int64, buf []byte) error {
 	if size < preambleSize {
 		return err
 	}
-	// The version may be the corrupt part, so the second preamble is tried whatever it says.
-	p, compressedErr := readPreamble(f, size, s.number)
+	p, compressedErr := parsePreamble(head)
+	if compressedErr != nil || p.number != s.number {
+		// The version may be the corrupt part, so the second copy is tried whatever it says.
+		p, compressedErr = readPreamble(f, size, s.number)
+	}
 	switch {
 	case compressedErr == nil:
 		s.salt, s.start, s.size, s.footer, s.disk = p.salt, p.start, p.size, uint32(p.footer), size

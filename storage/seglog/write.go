@@ -238,8 +238,9 @@ func (l *Log) seal() error {
 }
 
 // startSegment creates the next segment, with space for at least n bytes. If the disk is full, it
-// changes nothing.
+// changes nothing on disk.
 func (l *Log) startSegment(n int64) error {
+	l.expire()
 	states := l.states()
 	h := header{number: 1, groups: states}
 	if l.newest != nil {

@@ -169,6 +169,8 @@ func (u *uploads) inSegment(segment uint64, after Resident) []Resident {
 }
 
 func (s *shard) Move(moves []Move) error {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	return s.read(func() error {
 		for _, mv := range moves {
 			if mv.Body > 0 {

@@ -114,6 +114,10 @@ const (
 type shard struct {
 	cfg Config
 
+	// writeMu is held to change rows, and by Vacuum to keep them unchanged without blocking readers.
+	// Lock order: writeMu, then mu.
+	writeMu sync.Mutex
+
 	mu     sync.Mutex // guards the fields below and the tables
 	m      *machine
 	broken error // set after a database error, a panic in a command, or Close
@@ -192,6 +196,8 @@ func (u unfinishedError) Error() string {
 // applyOne applies one command and commits if a commit is due. The returned slice is valid until
 // the next call.
 func (s *shard) applyOne(c seglog.Command) (*Result, []touch) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.broken != nil {

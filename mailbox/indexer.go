@@ -67,6 +67,7 @@ type indexer struct {
 	IndexConfig
 	s    *Service
 	wake chan struct{} // signaled when an account is queued
+	busy chan struct{} // a lock, held during an update and by RemoveIndexes; acquired before mu
 
 	mu      sync.Mutex          // guards the following fields
 	waiting []accountKey        // FIFO of accounts to update
@@ -76,7 +77,7 @@ type indexer struct {
 }
 
 func newIndexer(s *Service, cfg IndexConfig) *indexer {
-	return &indexer{IndexConfig: cfg, s: s, wake: make(chan struct{}, 1), invalid: make(map[accountKey]bool)}
+	return &indexer{IndexConfig: cfg, s: s, wake: make(chan struct{}, 1), busy: make(chan struct{}, 1), invalid: make(map[accountKey]bool)}
 }
 
 // FindText looks up a text in the account's index, for the messages in uids, which must be
@@ -178,8 +179,38 @@ func (s *Service) RunIndexer(ctx context.Context) {
 	}
 }
 
+// RemoveIndexes deletes all text indexes on this node, because they keep the words of deleted
+// messages. It waits for an update in progress. Searches scan the messages until they have caused
+// the indexes to be built again.
+func (s *Service) RemoveIndexes(ctx context.Context) error {
+	x := s.indexer
+	if x == nil {
+		return nil
+	}
+	select {
+	case x.busy <- struct{}{}:
+		defer func() { <-x.busy }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	var errs []error
+	for shard, last := covey.ShardID(1), x.lastShard(); shard <= last; shard++ {
+		errs = append(errs, textindex.RemoveAll(x.FS, x.Dir(shard)))
+	}
+	return errors.Join(errs...)
+}
+
+func (x *indexer) lastShard() covey.ShardID {
+	if x.Grown == nil {
+		return x.Shards
+	}
+	return max(x.Shards, x.Grown())
+}
+
 // update adds up to passSize messages to an account's index.
 func (x *indexer) update(ctx context.Context, key accountKey, rebuild bool) error {
+	x.busy <- struct{}{}
+	defer func() { <-x.busy }()
 	index := x.index(key)
 	if rebuild {
 		if err := index.Remove(); err != nil {
@@ -326,11 +357,7 @@ type storedIndex struct {
 // measure lists all indexes and recomputes their total size.
 func (x *indexer) measure() (all []storedIndex) {
 	x.diskUsage = 0
-	last := x.Shards
-	if x.Grown != nil {
-		last = max(last, x.Grown())
-	}
-	for shard := covey.ShardID(1); shard <= last; shard++ {
+	for shard, last := covey.ShardID(1), x.lastShard(); shard <= last; shard++ {
 		list, err := textindex.List(x.FS, x.Dir(shard))
 		if err != nil {
 			x.s.cfg.Logger.Warn("cannot list text indexes", "component", "index", "shard", shard, "err", err)

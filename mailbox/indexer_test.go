@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
@@ -292,6 +293,35 @@ func TestRemovedWhileIndexed(t *testing.T) {
 		settle()
 		if files, err := c.Disk.ReadDir("/1.text"); err == nil && len(files) > 0 {
 			t.Errorf("left: %v", files)
+		}
+	})
+}
+
+func TestRemoveIndexes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mailboxtest.New(t, 1)
+		write(t, account(c), "INBOX", 1, indexable)
+		v, settle := open(t, account(c), "INBOX"), run(t, c)
+		find(t, v, "word", textindex.All)
+		settle()
+		if err := durable.WriteFile(c.Disk, "/1.text/0000000000000063.index.tmp", []byte("x"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Service.RemoveIndexes(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		crashed := c.Disk.Clone()
+		crashed.Crash(0)
+		if files, err := crashed.ReadDir("/1.text"); err != nil || len(files) > 0 {
+			t.Errorf("left: %v, %v", files, err)
+		}
+		if found := find(t, v, "word", textindex.All); len(found.Rest) == 0 || len(found.Sure) > 0 {
+			t.Errorf("without an index: %+v", found)
+		}
+		settle()
+		compare(t, v, "word", textindex.All)
+		if found := find(t, v, "word", textindex.All); len(found.Rest) > 0 {
+			t.Errorf("the index was not rebuilt: %+v", found)
 		}
 	})
 }

@@ -95,6 +95,27 @@ func (x Index) Remove() error {
 	return errors.Join(err, x.removeFiles(func(uint64) bool { return true }))
 }
 
+// RemoveAll durably removes every file in dir, which need not exist. No Update may be running.
+func RemoveAll(fsys durable.FS, dir string) error {
+	files, err := fsys.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	errs := []error{err}
+	// Catalogs go first, because Find reports a catalog without its segments as corrupt.
+	for _, catalogs := range []bool{true, false} {
+		for _, f := range files {
+			if (filepath.Ext(f.Name()) == catalogSuffix) != catalogs {
+				continue
+			}
+			if err := fsys.Remove(filepath.Join(dir, f.Name())); !errors.Is(err, fs.ErrNotExist) {
+				errs = append(errs, err)
+			}
+		}
+	}
+	return errors.Join(append(errs, fsys.SyncDir(dir))...)
+}
+
 // Size returns the total bytes of the segments written so far.
 func (u *Update) Size() int64 { return u.c.size() }
 

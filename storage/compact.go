@@ -6,27 +6,34 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
+	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
-// A Compactor reclaims the space of deleted messages in the node's log. When most of a segment is
-// dead (no longer referenced), the Compactor copies the remaining live bodies to the end of the
-// log, updates their locations in the shards, and removes the segment. On a nearly full disk it
-// also compacts segments with only a little dead space.
+// A Compactor keeps the node's log small. When enough of a segment is dead (no longer referenced),
+// the Compactor copies the remaining live bodies to the end of the log, updates their locations in
+// the shards, and removes the segment. It also compresses the segments that remain.
 //
 // Compaction is crash-safe. Copies are synced before their locations are stored in a shard, and a
 // segment is removed only when no shard's latest checkpoint refers to it.
 type Compactor struct {
 	cfg     CompactorConfig
 	metrics *CompactorMetrics
-	shards  map[covey.ShardID]Placer // refreshed by each call to the live method
-	corrupt map[uint64]Usage         // segments with corrupt bodies, mapped to their usage when the corruption was found
+	usage   atomic.Pointer[LogUsage]
+
+	turn    chan struct{} // a lock that guards the following; see exclusively
+	ledger  ledger
+	corrupt map[uint64]Usage // segments with corrupt bodies, mapped to their usage when the corruption was found
+	copies  map[uint64]bool  // uncompressed segments that have received copies, which are old mail and need not wait
+	failed  map[uint64]compressFailure
+	due     []uint64 // segments to compress, oldest first
+	hurry   bool     // see queueCompression
 }
 
 // A CompactorConfig configures a Compactor. Log, Shards and Checkpoint are required.
@@ -86,20 +93,13 @@ type CompactorConfig struct {
 }
 
 const (
-	// extentOverhead is the per-extent overhead of a copied body in the log. If it were ignored, a
-	// segment of small bodies would always look half dead.
-	extentOverhead = 48
-
-	// moveBytes and moveBodies limit the size of one batch of copies.
-	moveBytes  = 4 << 20
-	moveBodies = 1024
-
-	// When disk space is low, a segment is compacted if more than 1/minGainDivisor of it can be
-	// freed. This limits the bytes copied per byte freed.
-	minGainDivisor = 32
-
 	// noopTimeout limits the ProposeNoop calls of one pass, since a group may have no quorum.
 	noopTimeout = 2 * time.Second
+
+	// A pass looks at every segment. After one that had nothing to do, Run ignores ticks for
+	// idlePerSegment times the number of segments, so that a large node idles as cheaply as a small
+	// one. That is 5 seconds for 10,000 segments.
+	idlePerSegment = 500 * time.Microsecond
 )
 
 // NewCompactor returns a Compactor. It does not start compacting.
@@ -116,80 +116,186 @@ func NewCompactor(cfg CompactorConfig) (*Compactor, error) {
 		cfg.Damaged = func(covey.ShardID, covey.BodyID) {}
 	}
 	if cfg.Space == nil {
-		cfg.Space = func() (int64, bool) { return 0, false }
+		cfg.Space = func() (int64, bool) { return math.MaxInt64 / 2, false }
+	}
+	if cfg.Compression == nil {
+		cfg.Compression = func() bool { return false }
+	}
+	cfg.CompressAfter = cmp.Or(cfg.CompressAfter, 24*time.Hour)
+	if cfg.Now == nil {
+		cfg.Now = time.Now
 	}
 	if cfg.NeedSpace == nil {
 		cfg.NeedSpace = func(int64) {}
 	}
 	cfg.Logger = cfg.Logger.With("component", "compactor")
-	return &Compactor{cfg: cfg, metrics: cfg.Metrics, corrupt: map[uint64]Usage{}}, nil
+	return &Compactor{
+		cfg: cfg, metrics: cfg.Metrics, turn: make(chan struct{}, 1),
+		corrupt: map[uint64]Usage{}, copies: map[uint64]bool{}, failed: map[uint64]compressFailure{},
+	}, nil
 }
 
-// Run performs a pass on each tick until ctx is done, and then returns nil. A failed pass is logged
-// and retried on the next tick, since disk space may have been freed by then. Run returns an error
-// only if the log has failed permanently.
+// Run compacts on each tick and compresses in between, until ctx is done. It then returns nil.
+// Failures are logged and retried later, since disk space may have been freed by then. Run returns
+// an error only if the log has failed permanently.
 func (c *Compactor) Run(ctx context.Context) error {
+	var rest <-chan time.Time // fires when the next segment may be compressed; nil if none is due
+	var idleUntil time.Time
+	err := c.exclusively(ctx, c.measure)
 	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-c.cfg.Tick:
-		}
-		err := c.Pass(ctx)
 		if logErr := c.cfg.Log.Err(); logErr != nil {
 			return fmt.Errorf("compact: %w", logErr)
 		}
 		if err != nil && ctx.Err() == nil {
+			c.metrics.Errors.Inc()
 			c.cfg.Logger.Warn("compaction did not finish", "error", err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-c.cfg.Tick:
+			err = c.exclusively(ctx, func() error {
+				if _, short := c.cfg.Space(); !short && c.cfg.Now().Before(idleUntil) {
+					return nil
+				}
+				removed, err := c.compactOnce(ctx)
+				if removed == 0 && len(c.due) == 0 {
+					idleUntil = c.cfg.Now().Add(time.Duration(c.Usage().Segments) * idlePerSegment)
+				}
+				if len(c.due) > 0 && (rest == nil || c.hurry) {
+					rest = time.After(0)
+				}
+				return err
+			})
+		case <-rest:
+			err = c.exclusively(ctx, func() error {
+				start := time.Now()
+				err := c.compressNext(ctx)
+				switch {
+				case len(c.due) == 0:
+					rest = nil
+				case c.hurry:
+					rest = time.After(0)
+				default:
+					rest = time.After(restFactor * time.Since(start))
+				}
+				return err
+			})
 		}
 	}
 }
 
-// Pass compacts the segments that are currently worth compacting. It blocks on disk I/O. If ctx is
-// done, it stops between batches and returns ctx's error. It must not be called concurrently with
-// itself or with Run.
-func (c *Compactor) Pass(ctx context.Context) (err error) {
+// exclusively runs fn while no other pass or batch is running.
+func (c *Compactor) exclusively(ctx context.Context, fn func() error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+		return fn()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Pass compacts the segments that are currently worth compacting, and compresses those that are
+// due. It blocks on disk I/O. If ctx is done, it stops between batches and returns ctx's error.
+func (c *Compactor) Pass(ctx context.Context) error {
+	return c.exclusively(ctx, func() error {
+		_, err := c.compactOnce(ctx)
+		for len(c.due) > 0 && err == nil {
+			err = c.compressNext(ctx)
+		}
+		return err
+	})
+}
+
+// policy returns the policy of a background pass.
+func (c *Compactor) policy() policy {
+	_, short := c.cfg.Space()
+	return policy{now: c.cfg.Now(), compression: c.cfg.Compression(), short: short, before: c.cfg.Log.Newest().Number + 1}
+}
+
+// measure updates the usage figures.
+func (c *Compactor) measure() error {
+	_, err := c.survey(c.policy())
+	return err
+}
+
+// compactOnce selects segments, compacts them and returns how many it removed.
+func (c *Compactor) compactOnce(ctx context.Context) (int, error) {
+	v, err := c.survey(c.policy())
+	if err != nil {
+		c.cfg.NeedSpace(0)
+		return 0, err
+	}
+	c.queueCompression(v)
+	return c.reclaim(ctx, v)
+}
+
+// reclaim compacts as many of the selected segments as it can, and returns how many it removed.
+func (c *Compactor) reclaim(ctx context.Context, v survey) (removed int, err error) {
 	var need int64
 	defer func() {
 		if need == 0 || err != nil {
 			c.cfg.NeedSpace(0)
 		}
 	}()
-	list, err := c.candidates()
-	if err != nil || len(list) == 0 {
-		return err
+	if len(v.compact) == 0 {
+		return 0, nil
 	}
-	c.announce(list)
-	if groups := c.groupsToCheckpoint(list); len(groups) > 0 {
+	c.announce(v)
+	if groups := c.groupsToCheckpoint(v.compact); len(groups) > 0 {
 		if err := c.checkpoint(ctx, groups); err != nil {
-			return err
+			return 0, err
 		}
-		c.proposeNoops(ctx, list)
-		if list, err = c.candidates(); err != nil {
-			return err
+		c.proposeNoops(ctx, v.compact)
+		if v.compact, err = c.lookUp(numbersOf(v.compact)); err != nil {
+			return 0, err
 		}
 	}
-	list = slices.DeleteFunc(list, func(s candidate) bool { return s.Needed })
-	if len(list) == 0 {
-		return nil
-	}
-	list, need = c.selectFitting(list)
+	v.compact = slices.DeleteFunc(slices.Clone(v.compact), func(s candidate) bool { return s.Needed || s.Held })
+	list, need := c.selectFitting(v)
 	c.cfg.NeedSpace(need)
 	list, err = c.evacuate(ctx, list)
 	if err != nil && !errors.Is(err, covey.DiskFull) {
-		return err
+		return 0, err
 	}
 	// If the disk filled up, removing the finished segments makes space for the rest.
-	return errors.Join(err, c.remove(ctx, list))
+	removed, removeErr := c.remove(ctx, list)
+	return removed, errors.Join(err, removeErr)
+}
+
+// lookUp returns the current state of those of the segments that still exist.
+func (c *Compactor) lookUp(numbers []uint64) ([]candidate, error) {
+	if err := c.ledger.update(c.cfg.Shards()); err != nil {
+		return nil, err
+	}
+	var list []candidate
+	for _, number := range numbers {
+		if info, ok := c.cfg.Log.Segment(number); ok {
+			list = append(list, candidate{SegmentInfo: info, live: c.ledger.live[number]})
+		}
+	}
+	return list, nil
+}
+
+func numbersOf(list []candidate) []uint64 {
+	numbers := make([]uint64, len(list))
+	for i, s := range list {
+		numbers[i] = s.Number
+	}
+	return numbers
 }
 
 // announce calls CompactorConfig.Reclaiming if the pass is likely to free much space.
-func (c *Compactor) announce(list []candidate) {
+func (c *Compactor) announce(v survey) {
 	if c.cfg.Reclaiming == nil {
 		return
 	}
-	fit, _ := c.selectFitting(list)
-	if slices.ContainsFunc(fit, func(s candidate) bool { return !s.Lacked && 2*s.cost() < s.Size }) {
+	fit, _ := c.selectFitting(v)
+	if slices.ContainsFunc(fit, func(s candidate) bool { return !s.Lacked && 2*s.cost() < s.stored(s.Size) }) {
 		c.cfg.Reclaiming()
 	}
 }
@@ -225,204 +331,6 @@ func (c *Compactor) proposeNoops(ctx context.Context, list []candidate) {
 	proposals.Wait()
 }
 
-// selectFitting returns the segments whose live bodies together fit in the free disk space. Copying
-// only part of a segment would free nothing and would use up the space needed to delete mail. If
-// only some segments fit, it also returns the free space required by the largest one that does not.
-func (c *Compactor) selectFitting(list []candidate) (fit []candidate, need int64) {
-	free, short := c.cfg.Space()
-	if !short {
-		return list, 0
-	}
-	left := free - free/16 // the databases grow too
-	for _, s := range c.cfg.Log.Segments() {
-		left += s.Spare
-	}
-	for _, s := range list {
-		if s.cost() <= left {
-			fit = append(fit, s)
-			left -= s.cost()
-		} else {
-			need = max(need, s.cost()+s.cost()/8)
-		}
-	}
-	if len(fit) == 0 {
-		return nil, 0
-	}
-	return fit, need
-}
-
-// A candidate is a sealed (closed) segment with enough dead bytes to be worth compacting.
-type candidate struct {
-	seglog.SegmentInfo
-	live Usage
-}
-
-// cost returns the space that the live bodies would occupy after copying.
-func (s candidate) cost() int64 { return s.live.Bytes + s.live.Extents*extentOverhead }
-
-// candidates returns the segments worth compacting, those with the smallest live fraction first.
-func (c *Compactor) candidates() ([]candidate, error) {
-	live, err := c.live()
-	if err != nil {
-		return nil, err
-	}
-	var list []candidate
-	var disk, used int64
-	_, short := c.cfg.Space()
-	for _, info := range c.cfg.Log.Segments() {
-		s := candidate{info, live[info.Number]}
-		disk += s.Size
-		used += s.live.Bytes
-		// The copies need a segment header too, so the header does not count as a gain.
-		worthwhile := 2*s.cost() < s.Size || short && s.Size-s.Header-s.cost() > s.Size/minGainDivisor
-		if s.Sealed && !s.Held && !c.knownCorrupt(s) && worthwhile {
-			list = append(list, s)
-		}
-	}
-	c.metrics.LogBytes.Set(float64(disk))
-	c.metrics.LiveBytes.Set(float64(used))
-	slices.SortStableFunc(list, func(a, b candidate) int {
-		return cmp.Compare(float64(a.cost())/float64(a.Size), float64(b.cost())/float64(b.Size))
-	})
-	return list, nil
-}
-
-// knownCorrupt reports whether a segment has corrupt bodies and its usage has not changed since
-// they were found. A change in usage may mean that they were repaired, so a retry is worthwhile.
-func (c *Compactor) knownCorrupt(s candidate) bool {
-	previous, found := c.corrupt[s.Number]
-	return found && previous == s.live
-}
-
-// live returns the usage of each segment, summed over all shards.
-func (c *Compactor) live() (map[uint64]Usage, error) {
-	c.shards = c.cfg.Shards()
-	total := map[uint64]Usage{}
-	for id, shard := range c.shards {
-		shardUsage, err := shard.Live()
-		if err != nil {
-			return nil, fmt.Errorf("live bytes of shard %d: %w", id, err)
-		}
-		for segment, n := range shardUsage {
-			t := total[segment]
-			total[segment] = Usage{t.Bytes + n.Bytes, t.Extents + n.Extents}
-		}
-	}
-	return total, nil
-}
-
-// evacuate copies live bodies out of the segments until PassBytes is reached. It returns the
-// segments that it finished, even if it also returns an error.
-func (c *Compactor) evacuate(ctx context.Context, list []candidate) ([]candidate, error) {
-	left := c.cfg.PassBytes
-	for i, s := range list {
-		if left <= 0 {
-			return list[:i], nil
-		}
-		for _, id := range slices.Sorted(maps.Keys(c.shards)) {
-			n, err := c.moveOut(ctx, id, s.Number)
-			if err != nil {
-				return list[:i], fmt.Errorf("compact segment %d of shard %d: %w", s.Number, id, err)
-			}
-			left -= n
-		}
-	}
-	return list, nil
-}
-
-// moveOut moves one shard's bodies out of a segment and returns the number of bytes copied.
-func (c *Compactor) moveOut(ctx context.Context, id covey.ShardID, segment uint64) (int64, error) {
-	var after Resident
-	var copied int64
-	for {
-		if err := ctx.Err(); err != nil {
-			return copied, err
-		}
-		list, err := c.shards[id].Residents(segment, after, moveBodies)
-		if err != nil || len(list) == 0 {
-			return copied, err
-		}
-		list = list[:batchSize(list, segment)]
-		after = list[len(list)-1]
-		n, err := c.move(id, segment, list)
-		if err != nil {
-			return copied, err
-		}
-		copied += n
-	}
-}
-
-// batchSize returns how many bodies and chunks to copy in one batch. It is at least 1.
-func batchSize(list []Resident, segment uint64) int {
-	var size int64
-	for i, r := range list {
-		for _, e := range r.Extents {
-			if e.Segment == segment {
-				size += int64(e.Length)
-			}
-		}
-		if size > moveBytes && i > 0 {
-			return i
-		}
-	}
-	return len(list)
-}
-
-// move copies bodies and chunks out of a segment and updates their locations in the shard.
-func (c *Compactor) move(id covey.ShardID, segment uint64, list []Resident) (int64, error) {
-	var from []seglog.Extent
-	var size int64
-	for _, r := range list {
-		for _, e := range r.Extents {
-			if e.Segment == segment {
-				from = append(from, e)
-				size += int64(e.Length)
-			}
-		}
-	}
-	to, err := c.cfg.Log.CopyBodies(from)
-	if errors.Is(err, covey.Corrupt) {
-		return c.moveIndividually(id, segment, list, err)
-	}
-	if err != nil {
-		return 0, err
-	}
-	moves := make([]Move, len(list))
-	for i, r := range list {
-		moves[i] = Move{Resident: r, To: slices.Clone(r.Extents)}
-		for j := range r.Extents {
-			if r.Extents[j].Segment == segment {
-				moves[i].To[j], to = to[0], to[1:]
-			}
-		}
-	}
-	c.metrics.Moved.Add(float64(size))
-	return size, c.shards[id].Move(moves)
-}
-
-// moveIndividually moves bodies and chunks one at a time after a batch failed because of
-// corruption. A corrupt one stays in place, and its segment is kept until it is repaired.
-func (c *Compactor) moveIndividually(id covey.ShardID, segment uint64, list []Resident, err error) (int64, error) {
-	if len(list) == 1 {
-		r := list[0]
-		c.cfg.Logger.Error("corrupt message body; keeping its log segment", "shard", uint32(id), "body", r.String(), "segment", segment, "error", err)
-		c.corrupt[segment] = Usage{} // Compactor.dead fills in the actual usage
-		if r.Body > 0 {
-			c.cfg.Damaged(id, r.Body)
-		}
-		return 0, nil
-	}
-	var copied int64
-	for _, r := range list {
-		n, err := c.move(id, segment, []Resident{r})
-		if err != nil {
-			return copied, err
-		}
-		copied += n
-	}
-	return copied, nil
-}
-
 func (c *Compactor) checkpoint(ctx context.Context, groups []covey.ShardID) error {
 	for _, id := range groups {
 		err := c.cfg.Checkpoint(ctx, id)
@@ -440,16 +348,15 @@ func (c *Compactor) checkpoint(ctx context.Context, groups []covey.ShardID) erro
 // and after a checkpoint. The first check ensures that the checkpointed state has no references,
 // and the second that no command has added one since. A command applied after the second check is
 // not covered by the checkpoint, so the log itself refuses to remove that command's segment.
-func (c *Compactor) remove(ctx context.Context, list []candidate) error {
-	list, err := c.dead(list)
-	if err != nil || len(list) == 0 {
-		return err
+func (c *Compactor) remove(ctx context.Context, list []candidate) (removed int, err error) {
+	if list, err = c.dead(list); err != nil || len(list) == 0 {
+		return 0, err
 	}
 	if err := c.checkpoint(ctx, c.cfg.Log.Groups()); err != nil {
-		return err
+		return 0, err
 	}
 	if list, err = c.dead(list); err != nil {
-		return err
+		return 0, err
 	}
 	for _, s := range list {
 		err := c.cfg.Log.Remove(s.Number)
@@ -457,22 +364,23 @@ func (c *Compactor) remove(ctx context.Context, list []candidate) error {
 			continue
 		}
 		if err != nil {
-			return err
+			return removed, err
 		}
+		removed++
+		c.forget(s.Number)
 		c.metrics.Removed.Inc()
-		c.cfg.Logger.Info("removed log segment", "segment", s.Number, "bytes", s.Size, "moved", s.live.Bytes)
+		c.cfg.Logger.Info("removed log segment", "segment", s.Number, "bytes", s.Disk, "moved", s.live.Bytes)
 	}
-	return nil
+	return removed, nil
 }
 
 // dead returns the segments in list that are no longer referenced.
 func (c *Compactor) dead(list []candidate) ([]candidate, error) {
-	live, err := c.live()
-	if err != nil {
+	if err := c.ledger.update(c.cfg.Shards()); err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(list, func(s candidate) bool {
-		left := live[s.Number]
+		left := c.ledger.live[s.Number]
 		if _, found := c.corrupt[s.Number]; found {
 			c.corrupt[s.Number] = left
 		}

@@ -426,7 +426,7 @@ func TestCompactorRun(t *testing.T) {
 	if err := <-done; err == nil {
 		t.Error("Run went on with a failed log")
 	}
-	if len(metrics.Collectors()) != 4 {
+	if len(metrics.Collectors()) != 6 {
 		t.Error("metrics are missing")
 	}
 }

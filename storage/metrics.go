@@ -4,10 +4,12 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // CompactorMetrics holds the metrics of a Compactor.
 type CompactorMetrics struct {
-	Moved     prometheus.Counter
-	Removed   prometheus.Counter
-	LogBytes  prometheus.Gauge
-	LiveBytes prometheus.Gauge
+	Moved      prometheus.Counter
+	Removed    prometheus.Counter
+	Compressed prometheus.Counter
+	Errors     prometheus.Counter
+	LogBytes   prometheus.Gauge
+	LiveBytes  prometheus.Gauge
 }
 
 // NewCompactorMetrics returns new, unregistered metrics.
@@ -19,8 +21,14 @@ func NewCompactorMetrics() *CompactorMetrics {
 		Removed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "covey_compact_removed_segments_total", Help: "Log segments removed by compaction.",
 		}),
+		Compressed: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "covey_compact_compressed_segments_total", Help: "Log segments compressed.",
+		}),
+		Errors: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "covey_compact_errors_total", Help: "Failed attempts to compact or compress the log in the background.",
+		}),
 		LogBytes: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "covey_log_bytes", Help: "Total size of the log segments, as of the last compaction pass.",
+			Name: "covey_log_bytes", Help: "Total size of the log segments on disk, as of the last compaction pass.",
 		}),
 		LiveBytes: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "covey_log_live_bytes", Help: "Bytes of message bodies still in use, as of the last compaction pass.",
@@ -30,7 +38,7 @@ func NewCompactorMetrics() *CompactorMetrics {
 
 // Collectors returns all metrics, for registration.
 func (m *CompactorMetrics) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.Moved, m.Removed, m.LogBytes, m.LiveBytes}
+	return []prometheus.Collector{m.Moved, m.Removed, m.Compressed, m.Errors, m.LogBytes, m.LiveBytes}
 }
 
 // ScrubberMetrics holds the metrics of a Scrubber.

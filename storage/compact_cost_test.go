@@ -87,7 +87,7 @@ func (m *machine) compact(opts storage.CompactOptions) storage.CompactResult {
 	return r
 }
 
-func newMachine(t *testing.T, cfg storage.CompactorConfig) *machine {
+func withCompactor(t *testing.T, cfg storage.CompactorConfig) *machine {
 	m := startMachine(t, durabletest.NewDisk(), t.TempDir())
 	t.Cleanup(m.close)
 	m.countingCompactor(cfg)
@@ -96,7 +96,7 @@ func newMachine(t *testing.T, cfg storage.CompactorConfig) *machine {
 
 func TestCompressionWaitsADay(t *testing.T) {
 	now, compression, free := time.Now(), false, int64(1<<30)
-	m := newMachine(t, storage.CompactorConfig{
+	m := withCompactor(t, storage.CompactorConfig{
 		Compression: func() bool { return compression }, Now: func() time.Time { return now },
 		Space: func() (int64, bool) { return free, false },
 	})
@@ -129,7 +129,7 @@ func TestCompressionWaitsADay(t *testing.T) {
 // copied, however old they are.
 func TestDeadSpaceStaysUnderAFifth(t *testing.T) {
 	for _, compression := range []bool{false, true} {
-		m := newMachine(t, storage.CompactorConfig{Now: tomorrow, Compression: func() bool { return compression }})
+		m := withCompactor(t, storage.CompactorConfig{Now: tomorrow, Compression: func() bool { return compression }})
 		m.deliverText(0, 600)
 		m.passes(1)
 		m.purge(600, func(n int) bool { return n < 150 && n%10 == 0 || n >= 150 && n%5 < 2 })
@@ -160,7 +160,7 @@ func TestFullDiskJudgesPhysicalBytes(t *testing.T) {
 		compression, short := true, false
 		var m *machine
 		var capacity, peak int64
-		m = newMachine(t, storage.CompactorConfig{
+		m = withCompactor(t, storage.CompactorConfig{
 			CompressAfter: -1, Compression: func() bool { return compression },
 			Space: func() (int64, bool) {
 				if !short {
@@ -186,7 +186,7 @@ func TestFullDiskJudgesPhysicalBytes(t *testing.T) {
 }
 
 func TestCompactNow(t *testing.T) {
-	m := newMachine(t, storage.CompactorConfig{Compression: on})
+	m := withCompactor(t, storage.CompactorConfig{Compression: on})
 	m.deliverText(0, 200)
 	m.purge(200, func(n int) bool { return n%5 < 2 })
 	last := map[storage.CompactStep]storage.CompactProgress{}
@@ -208,7 +208,7 @@ func TestCompactNow(t *testing.T) {
 }
 
 func TestErase(t *testing.T) {
-	m := newMachine(t, storage.CompactorConfig{Compression: on})
+	m := withCompactor(t, storage.CompactorConfig{Compression: on})
 	m.deliverText(0, 100)
 	purged := []int{3, 99} // 99 is in the active segment
 	m.passes(1)
@@ -235,7 +235,7 @@ func TestErase(t *testing.T) {
 }
 
 func TestEraseNamesWhatItSkips(t *testing.T) {
-	m := newMachine(t, storage.CompactorConfig{})
+	m := withCompactor(t, storage.CompactorConfig{})
 	m.deliverText(0, 100)
 	m.purge(100, func(n int) bool { return n == 0 })
 	hold := m.log.Hold(1)
@@ -261,7 +261,7 @@ func TestEraseNamesWhatItSkips(t *testing.T) {
 // With compression off, erasing would leave the log at its uncompressed size.
 func TestEraseChecksSpaceFirst(t *testing.T) {
 	compression := true
-	m := newMachine(t, storage.CompactorConfig{
+	m := withCompactor(t, storage.CompactorConfig{
 		Compression: func() bool { return compression }, Space: func() (int64, bool) { return 200 << 10, false },
 	})
 	m.deliverText(0, 200)
@@ -313,7 +313,7 @@ func TestEraseCrash(t *testing.T) {
 
 func TestRunCompressesInTheBackground(t *testing.T) {
 	tick, asked := make(chan time.Time), make(chan struct{}, 1)
-	m := newMachine(t, storage.CompactorConfig{Tick: tick, CompressAfter: -1, Compression: func() bool {
+	m := withCompactor(t, storage.CompactorConfig{Tick: tick, CompressAfter: -1, Compression: func() bool {
 		select {
 		case asked <- struct{}{}:
 		default:
@@ -338,7 +338,7 @@ func TestRunCompressesInTheBackground(t *testing.T) {
 
 // The compactor must notice when a shard's state is replaced, since its bodies are then elsewhere.
 func TestCompactorFollowsAReopenedShard(t *testing.T) {
-	m := newMachine(t, storage.CompactorConfig{})
+	m := withCompactor(t, storage.CompactorConfig{})
 	m.deliverText(0, 50)
 	m.passes(1)
 	m.deliverText(50, 100)

@@ -31,7 +31,7 @@ func (n *Node) startAdmin(context.Context) error {
 		ReleaseStalled: n.outbound.ReleaseStalled, Spam: e.spam,
 		Keys: n.keys, Accounts: n.accounts, SSO: n.sso, Backups: backups, Sources: n.sourceAddrs, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
 		ACME: n.acme, Certificates: n.certificates, Endpoint: n.endpoint,
-		Version: n.cfg.Version, Hostname: n.cfg.Node.Hostname, Started: n.started, Load: n.load,
+		Version: n.cfg.Version, Hostname: n.cfg.Node.Hostname, Started: n.started, Load: n.load, DiskUsage: n.diskUsage,
 		Full: n.disk.fullSince, Listening: n.listening, Ready: n.readyErr, Check: n.check, Recover: n.agent.Recover, Logger: n.cfg.Logger,
 	})
 	n.startedControl.Store(n.control)

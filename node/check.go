@@ -125,11 +125,9 @@ func (c *checker) shard(id covey.ShardID, st storage.State, log *seglog.Log) {
 			c.repair(id, body.Body)
 		}
 	}
-	live, err := st.Live()
+	live, err := st.LiveTotal()
 	c.problem(name, err)
-	for _, bytes := range live {
-		c.res.LiveBytes += bytes.Bytes
-	}
+	c.res.LiveBytes += live.Bytes
 }
 
 func (c *checker) problems(where string, errs []error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/folder"
+	"github.com/covey-mail/covey/node/internal/forecast"
 	"github.com/covey-mail/covey/placement"
 	"github.com/covey-mail/covey/storage"
 )
@@ -41,7 +42,9 @@ type disk struct {
 	since        atomic.Pointer[time.Time] // when the disk became full; nil if it was full at startup
 	low          atomic.Bool               // space is low, so other nodes should lead
 	free         atomic.Int64
-	warned       atomic.Int64 // time of the last large-account warning, in Unix nanoseconds
+	usable       atomic.Int64                      // bytes that can be written before the disk counts as full
+	history      atomic.Pointer[[]forecast.Sample] // of usable
+	warned       atomic.Int64                      // time of the last large-account warning, in Unix nanoseconds
 
 	// compactionNeeds is the free space that compaction needs to continue. A full disk does not
 	// reallocate the reserve until this much extra space is free.
@@ -104,6 +107,7 @@ func (d *disk) update(free int64) {
 		left -= d.reserveSize // the reserve will be reallocated
 	}
 	d.updateLow(left)
+	d.usable.Store(left - d.reserveSize/16)
 	switch full := d.full.Load(); {
 	case !full && left < d.reserveSize/16:
 		now := time.Now()

@@ -220,10 +220,7 @@ func (n *Node) ledShards() (ids []covey.ShardID) {
 // load returns the load figures that are reported to other nodes.
 func (n *Node) load() membership.Load {
 	free := n.disk.free.Load()
-	var used int64
-	for _, s := range n.engine.log.Segments() {
-		used += s.Size
-	}
+	used := n.engine.log.Totals().Disk
 	return membership.Load{DiskUsed: uint64(max(used, 0)), DiskFree: uint64(max(free, 0)), Connections: openConnections(n.conns)}
 }
 

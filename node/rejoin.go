@@ -214,13 +214,6 @@ func (n *Node) serveRejoin() {
 	n.links.HandleJoin(cluster.MethodRejoin, s.Serve)
 }
 
-// replicaBytes estimates the disk space that the log and the shards' databases use.
-func (n *Node) replicaBytes() int64 {
-	size := int64(n.load().DiskUsed)
-	for _, id := range n.engine.log.Groups() {
-		if info, err := n.sys.FS.Stat(n.dataDir.ShardPath(id)); err == nil {
-			size += info.Size()
-		}
-	}
-	return size
-}
+// replicaBytes estimates the disk space that a copy of this node's replicas needs. Snapshots arrive
+// uncompressed, so the size of the log on this disk would be too little.
+func (n *Node) replicaBytes() int64 { return n.engine.log.Totals().Size + n.databaseBytes() }

@@ -21,7 +21,9 @@ func (n *Node) startStats() *stats.Recorder {
 			func() float64 { return float64(n.disk.free.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "covey_disk_reserve_bytes", Help: "The configured [limits] disk_reserve."},
 			func() float64 { return float64(n.disk.reserveSize) }),
+		newDiskUsageMetrics(n.diskUsage),
 	)
+	n.startDiskHistory()
 	r := stats.Open(stats.Config{
 		Metrics: n.charted, DiskFree: n.disk.free.Load, Room: n.disk.checkSpace, FS: n.sys.FS, File: n.dataDir.Path("stats.json"), Logger: n.log,
 	})

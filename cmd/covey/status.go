@@ -93,6 +93,9 @@ func (c *statusCmd) Run(ctx context.Context, io stdio) error {
 	if err := io.table("node address version state since role leads replicas clients free log name", peerRows(s.Peers)); err != nil {
 		return err
 	}
+	if err := printDiskUsage(io, s.Peers); err != nil {
+		return err
+	}
 	fmt.Fprintln(io.out, "\nShard 0 is the directory (accounts, aliases, domains and nodes). The other shards hold mail.")
 	return io.table("shard leader term applied commit lag live queued state replicas", shardRows(s.Shards))
 }

@@ -45,13 +45,26 @@ type node struct {
 	DiskFull      bool      `json:"disk_full"`
 	LogBytes      int64     `json:"log_bytes"`
 	Connections   int64     `json:"connections"`
+
+	Disk *diskUsage `json:"disk,omitempty" doc:"Omitted if the node did not respond or runs an older release."`
+}
+
+type diskUsage struct {
+	Mail          int64    `json:"mail_bytes" doc:"The messages in the node's replicas, before compression."`
+	MailOnDisk    int64    `json:"mail_on_disk_bytes" doc:"The write-ahead log after compression, without dead space."`
+	Dead          int64    `json:"dead_bytes" doc:"The part of the log that compaction could free."`
+	Retained      int64    `json:"retained_bytes" doc:"The part of mail_bytes that was deleted and can still be recovered."`
+	Databases     int64    `json:"database_bytes"`
+	HistoryDays   int      `json:"history_days" doc:"The days that the growth is based on, or 0 if there are too few."`
+	Growth        int64    `json:"growth_bytes_per_day"`
+	DaysUntilFull *float64 `json:"days_until_full,omitempty" doc:"Omitted unless the disk is filling or full."`
 }
 
 func nodeOf(p admin.Peer) node {
 	return node{
 		ID: p.Node, Hostname: p.Hostname, PeerAddress: p.Address, Zone: p.Zone, Version: p.Version, State: p.State, StateSince: p.Since,
 		Draining: p.Role == "draining", Leads: p.Leads, Replicas: p.Replicas, DiskFreeBytes: p.DiskFree, DiskFull: p.DiskFull,
-		LogBytes: p.LogBytes, Connections: p.Connections,
+		LogBytes: p.LogBytes, Connections: p.Connections, Disk: (*diskUsage)(p.Disk),
 	}
 }
 

@@ -121,6 +121,13 @@ groups:
         annotations:
           summary: 'A message exceeded a limit of clamd on {{ $labels.instance }}'
           description: 'It was not scanned, and was accepted if clamd_down = "pass". Run covey doctor, and see docs/guides/viruses.md.'
+      - alert: CoveyDiskFillingUp
+        expr: covey_disk_until_full_seconds < 14 * 24 * 3600
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: 'At the recent rate, the disk of {{ $labels.instance }} is full in {{ $value | humanizeDuration }}'
+          description: 'Enlarge the file system, or free space on it. covey status shows what uses the space.'
       - alert: CoveyDiskSpaceLow
         expr: covey_disk_free_bytes < 20 * covey_disk_reserve_bytes
         for: 10m
@@ -156,7 +163,7 @@ groups:
           summary: 'Checkpoints are failing on {{ $labels.instance }}'
           description: 'Check the disk. Without checkpoints, the write-ahead log keeps growing.'
       - alert: CoveyLogTooLarge
-        expr: covey_log_bytes > 3 * covey_log_live_bytes + 1e9
+        expr: covey_disk_dead_bytes > 2 * covey_disk_mail_bytes + 1e9 or covey_log_bytes > 3 * covey_log_live_bytes + 1e9
         for: 1h
         labels: {severity: warning}
         annotations:

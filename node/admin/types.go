@@ -331,6 +331,8 @@ type Peer struct {
 
 	Main    bool     `json:"main,omitempty"`    // it is the main node of a pair
 	Standby *Standby `json:"standby,omitempty"` // the state of its copy, if it is a standby
+
+	Disk *DiskUsage `json:"disk,omitempty"` // nil if it did not respond or runs an older release
 }
 
 // Replica is one member of a Raft group.

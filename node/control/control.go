@@ -91,6 +91,7 @@ type Config struct {
 	Started           time.Time
 	Settings          doctor.Host
 	Load              func() membership.Load
+	DiskUsage         func() admin.DiskUsage
 	Full              func() (since time.Time, full bool) // whether the disk is full, and since when; the time is zero if full at startup
 	Listening         func() []admin.Listen
 	Ready             func() error // nil if the node is ready, else the reason
@@ -132,6 +133,7 @@ type Server struct {
 // The peer methods whose requests and responses are JSON.
 const (
 	statsMethod      = peers.Method[admin.HistoryRequest, []admin.Point](cluster.MethodStats)
+	diskUsageMethod  = peers.Method[admin.Empty, *admin.DiskUsage](cluster.MethodDiskUsage)
 	traceMethod      = peers.Method[maillog.Query, traceReply](cluster.MethodTrace)
 	outgoingMethod   = peers.Method[admin.OutgoingRequest, admin.OutgoingPage](cluster.MethodLeaving)
 	sessionsMethod   = peers.Method[sessionsQuery, history.Logons](cluster.MethodSessions)
@@ -160,6 +162,7 @@ func New(cfg Config) *Server {
 		cfg.Links.Handle(m, f)
 	}
 	statsMethod.Handle(s.peers, s.serveStats)
+	diskUsageMethod.Handle(s.peers, s.serveDiskUsage)
 	traceMethod.Handle(s.peers, s.serveTrace)
 	outgoingMethod.Handle(s.peers, s.localOutgoingPage)
 	sessionsMethod.Handle(s.peers, s.serveSessions)

@@ -22,6 +22,7 @@ const purgeAttention = time.Hour
 // addWarnings adds what is known about the safety of the mail: its copies, early purges and backups.
 func (s *Server) addWarnings(status *admin.Status, pair pairView) {
 	s.addLeaderZoneWarning(status)
+	addDiskWarnings(status)
 	if status.Redundancy = s.redundancy(status.Shards, pair); status.Redundancy != nil && len(status.Redundancy.Short) > 0 && !status.Redundancy.Pair {
 		f := s.explainShort(status.Redundancy)
 		status.Warnings, status.Problems = append(status.Warnings, f), append(status.Problems, f.Line())

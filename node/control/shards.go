@@ -38,13 +38,11 @@ func (s *Server) localShards() []admin.Shard {
 			}
 		}
 		if st, ok := s.cfg.Replicas.Get(g.Group); ok {
-			live, err := st.Live()
+			live, err := st.LiveTotal()
 			if err != nil && sh.Stopped == "" { // report the other fields anyway
 				sh.Stopped = err.Error()
 			}
-			for _, bytes := range live {
-				sh.LiveData += bytes.Bytes
-			}
+			sh.LiveData = live.Bytes
 			if waiting, oldest, err := st.QueueLength(); err == nil && waiting > 0 {
 				sh.Queued, sh.Oldest = waiting, &oldest
 			}

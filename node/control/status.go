@@ -37,10 +37,8 @@ func (s *Server) Status(ctx context.Context, _ admin.Empty) (admin.Status, error
 	if status.DiskFull = full; !since.IsZero() {
 		status.DiskFullSince = &since
 	}
-	for _, seg := range s.cfg.Log.Segments() {
-		status.LogBytes += seg.Size
-		status.Segments++
-	}
+	log := s.cfg.Log.Totals()
+	status.LogBytes, status.Segments = log.Disk, log.Segments
 	for _, d := range s.cfg.Directory.Domains() {
 		status.Domains++
 		status.Accounts += int64(d.Accounts)
@@ -136,7 +134,9 @@ func (s *Server) describePeers(ctx context.Context, shards []admin.Shard, report
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	var loads map[covey.NodeID]membership.Load
+	var usages map[covey.NodeID]*admin.DiskUsage
 	var loading sync.WaitGroup
+	loading.Go(func() { usages = s.diskUsages(ctx) })
 	loading.Go(func() { loads = s.cfg.Links.Loads(ctx) })
 	names := s.peers.Hostnames(ctx)
 	loading.Wait()
@@ -164,6 +164,7 @@ func (s *Server) describePeers(ctx context.Context, shards []admin.Shard, report
 		if since, refused := s.cfg.Links.Refused(m.ID); refused {
 			p.State, p.Since = "refused", since
 		}
+		p.Disk = usages[m.ID]
 		p.Unresponsive = p.State == membership.Alive.String() && reports[m.ID] == nil
 		if m.State == directory.Draining {
 			p.Move, p.Removing = new(s.progressIn(m.ID, shards)), s.removals.has(m.ID)

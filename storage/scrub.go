@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
-	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -45,8 +42,16 @@ type Scrubber struct {
 	suspects   chan suspect
 	unrepaired int // bodies that could not be repaired in this pass
 
-	mu   sync.Mutex
-	busy map[suspect]chan struct{} // repairs in progress; each channel is closed on completion
+	mu       sync.Mutex                // guards the following
+	busy     map[suspect]chan struct{} // repairs in progress; each channel is closed on completion
+	position ScrubPosition
+}
+
+// A ScrubPosition records how far a pass has come. It is zero between passes.
+type ScrubPosition struct {
+	Began time.Time `json:"began,omitzero"`
+	Next  uint64    `json:"next,omitempty"` // the first segment that has not been read completely
+	Last  uint64    `json:"last,omitempty"` // the newest segment when the pass began
 }
 
 // A suspect is a body that was reported as corrupt.
@@ -94,10 +99,31 @@ func NewScrubber(cfg ScrubberConfig) (*Scrubber, error) {
 // Run scrubs until ctx is done. It must not be called concurrently with itself.
 func (s *Scrubber) Run(ctx context.Context) {
 	for ctx.Err() == nil {
-		next := time.Now().Add(s.cfg.Every)
-		s.pass(ctx)
-		s.wait(ctx, time.Until(next))
+		at := s.Position()
+		if at.Began.IsZero() {
+			// Later segments are left to the next pass, or a busy node would never finish this one.
+			at = ScrubPosition{Began: time.Now()}
+			for info := range s.cfg.Log.Walk {
+				at.Last = info.Number
+			}
+		}
+		s.pass(ctx, at)
+		s.wait(ctx, min(s.cfg.Every-time.Since(at.Began), s.cfg.Every)) // the clock may have been set back
 	}
+}
+
+// Position returns the position of the current pass.
+func (s *Scrubber) Position() ScrubPosition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.position
+}
+
+// Resume makes the next call of Run continue from a Position, such as one saved before a restart.
+func (s *Scrubber) Resume(at ScrubPosition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.position = at
 }
 
 // Suspect queues a corrupt body for repair by Run. It does not block. If the queue is full, the
@@ -164,62 +190,92 @@ func (s *Scrubber) repair(ctx context.Context, p suspect) error {
 	return err
 }
 
-// pass reads every body once.
-func (s *Scrubber) pass(ctx context.Context) {
+// A scrubPass reads the bodies of all shards, one segment after another.
+type scrubPass struct {
+	*Scrubber
+	limiter throttle
+	next    map[covey.ShardID]uint64 // the last result of nextSegment; noSegment after an error
+	buf     []byte
+}
+
+// pass reads every body in the segments that remain after the given position.
+func (s *Scrubber) pass(ctx context.Context, at ScrubPosition) {
 	s.unrepaired = 0
-	shards := s.cfg.Shards()
 	var size int64
-	for id, state := range shards {
-		live, err := state.Live()
-		if err != nil {
-			delete(shards, id) // the shard was removed, or has failed, which is reported elsewhere
-			continue
-		}
-		for _, u := range live {
-			size += u.Bytes
-		}
+	for _, state := range s.cfg.Shards() {
+		live, _ := state.LiveTotal() // find reports the error
+		size += live.Bytes
 	}
-	limiter := throttle{s: s, rate: min(max(size/max(int64(s.cfg.Every/time.Second), 1), minScrubRate), maxScrubRate)}
-	// Use a random order, so that even a node that restarts daily eventually scrubs every shard.
-	ids := slices.Sorted(maps.Keys(shards))
-	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
-	for _, id := range ids {
-		err := s.scrub(ctx, id, shards[id], &limiter)
-		if ctx.Err() != nil {
+	rate := min(max(size/max(int64(s.cfg.Every/time.Second), 1), minScrubRate), maxScrubRate)
+	p := scrubPass{Scrubber: s, limiter: throttle{s: s, rate: rate}, next: map[covey.ShardID]uint64{}, buf: make([]byte, ChunkSize)}
+	for {
+		s.Resume(at)
+		shards := s.cfg.Shards() // replicas come and go during a pass
+		segment := p.find(shards, at.Next)
+		if segment == noSegment || segment > at.Last {
+			break
+		}
+		if p.scrub(ctx, shards, segment) != nil {
 			return
 		}
-		if err != nil && !errors.Is(err, covey.Unavailable) {
-			s.cfg.Logger.Warn("cannot scrub shard", "shard", uint32(id), "err", err)
-		}
+		at.Next = segment + 1
 	}
+	s.Resume(ScrubPosition{})
 	s.metrics.Passes.Inc()
 	if s.unrepaired > maxLoggedCorrupt {
 		s.cfg.Logger.Error("many corrupt message bodies could not be repaired", "bodies", s.unrepaired, "of_which_told", maxLoggedCorrupt)
 	}
 }
 
-// scrub reads the bodies of one shard.
-func (s *Scrubber) scrub(ctx context.Context, id covey.ShardID, state State, limiter *throttle) error {
-	live, err := state.Live()
-	if err != nil {
-		return err
+// find returns the lowest segment, starting at from, in which any shard has a body.
+func (p *scrubPass) find(shards map[covey.ShardID]State, from uint64) uint64 {
+	lowest := uint64(noSegment)
+	for id, state := range shards {
+		if next, known := p.next[id]; !known || next < from {
+			next, err := nextSegment(state, from)
+			p.next[id] = next
+			p.skipOnError(id, err)
+		}
+		lowest = min(lowest, p.next[id])
 	}
-	buf := make([]byte, ChunkSize)
-	for _, segment := range slices.Sorted(maps.Keys(live)) {
-		err := eachResident(state, segment, func(r Resident) error {
-			var bad violations
-			n := r.verify(state, s.cfg.Log, segment, buf, &bad)
-			s.metrics.Read.Add(float64(n))
-			if r.Body > 0 && len(bad) > 0 {
-				s.handleCorrupt(ctx, suspect{id, r.Body}, bad[0])
-			}
-			return limiter.wait(ctx, n)
-		})
-		if err != nil {
-			return err
+	return lowest
+}
+
+// skipOnError leaves a shard out of the rest of the pass if err is not nil.
+func (p *scrubPass) skipOnError(id covey.ShardID, err error) {
+	if err == nil {
+		return
+	}
+	p.next[id] = noSegment
+	if !errors.Is(err, covey.Unavailable) { // the replica was removed
+		p.cfg.Logger.Warn("cannot scrub shard", "shard", uint32(id), "err", err)
+	}
+}
+
+// scrub reads the bodies in a segment that find has returned. It returns ctx's error.
+func (p *scrubPass) scrub(ctx context.Context, shards map[covey.ShardID]State, segment uint64) error {
+	var cursors []*residentCursor
+	for id, state := range shards {
+		if p.next[id] == segment {
+			c := &residentCursor{shard: id, state: state, segment: segment}
+			p.skipOnError(id, c.load(Resident{}))
+			cursors = append(cursors, c)
 		}
 	}
-	return nil
+	for c := earliest(cursors); c != nil; c = earliest(cursors) {
+		var bad violations
+		r := c.page[0]
+		n := r.verify(c.state, p.cfg.Log, segment, p.buf, &bad)
+		p.metrics.Read.Add(float64(n))
+		if r.Body > 0 && len(bad) > 0 {
+			p.handleCorrupt(ctx, suspect{c.shard, r.Body}, bad[0])
+		}
+		if err := p.limiter.wait(ctx, n); err != nil {
+			return err
+		}
+		p.skipOnError(c.shard, c.advance())
+	}
+	return ctx.Err()
 }
 
 // handleCorrupt repairs a corrupt body and logs an error if that fails.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +20,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/testenv/durabletest"
 	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/storage/seglog"
 )
 
 // scrubber returns a scrubber of m that gets parts of shard 1 from another
@@ -223,4 +226,87 @@ func TestScrubberConfig(t *testing.T) {
 	if s, err := storage.NewScrubber(storage.ScrubberConfig{}); !errors.Is(err, covey.Invalid) {
 		t.Errorf("NewScrubber of nothing: %v, %v", s, err)
 	}
+}
+
+// interleave delivers n messages to the two shards in turn, corrupts all of them, and returns a
+// function that creates a scrubber. Each scrubber appends the messages that it tries to repair to
+// found, as their numbers from 0.
+func (m *machine) interleave(n, size int, found *[]int) func() *storage.Scrubber {
+	m.t.Helper()
+	for i := range n {
+		shard := shards[i%2]
+		m.propose(shard, storage.Deliver{
+			ID: covey.DeliveryID{Node: 7, Seq: uint64(i)}, Time: noon, Recipients: []storage.Recipient{{Account: 1, Mailbox: "INBOX"}},
+			Body: storage.Body{Inline: text(i, size), Size: int64(size)},
+		})
+		extents, err := m.states[shard].Body(covey.BodyID(m.last[shard]))
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		m.damage(extents[0])
+	}
+	return func() *storage.Scrubber {
+		s, err := storage.NewScrubber(storage.ScrubberConfig{
+			Log: m.log, Every: time.Hour, Shards: func() map[covey.ShardID]storage.State { return maps.Clone(m.states) },
+			Fetch: func(_ context.Context, shard covey.ShardID, p storage.Part) ([]byte, error) {
+				*found = append(*found, int(p.Body-1)*2+int(shard-1))
+				return nil, covey.Errorf(covey.Unavailable, "no other replica")
+			},
+		})
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		return s
+	}
+}
+
+func upTo(n int) (list []int) {
+	for i := range n {
+		list = append(list, i)
+	}
+	return list
+}
+
+// Reading in the order of the log decodes each compressed block once. The segments are large enough
+// for several pages of bodies per shard.
+func TestScrubReadsInLogOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startWith(t, t.TempDir(), seglog.Config{Dir: "/log", FS: durabletest.NewDisk(), SegmentSize: 192 << 10, CacheBytes: -1})
+		defer m.close()
+		var found []int
+		run(t, m.interleave(1500, 100, &found)(), time.Minute)
+		if !slices.Equal(found, upTo(1500)) {
+			t.Errorf("messages were read in the order %v", found)
+		}
+	})
+}
+
+// A pass ends even if the node restarts often and new mail keeps arriving.
+func TestScrubResumes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startMachine(t, durabletest.NewDisk(), t.TempDir())
+		defer m.close()
+		var found []int
+		newScrubber := m.interleave(100, 20<<10, &found) // 8 seconds at the minimum rate
+		var at storage.ScrubPosition
+		for restarts := 0; restarts == 0 || at != (storage.ScrubPosition{}); restarts++ {
+			if restarts == 20 {
+				t.Fatalf("the pass is still at %+v", at)
+			}
+			s := newScrubber()
+			s.Resume(at)
+			run(t, s, time.Second)
+			if at = s.Position(); restarts == 0 && at.Next == 0 {
+				t.Fatalf("position after a second: %+v", at)
+			}
+			m.propose(1, storage.Deliver{
+				ID: covey.DeliveryID{Node: 8, Seq: uint64(restarts)}, Time: noon, Recipients: []storage.Recipient{{Account: 1, Mailbox: "INBOX"}},
+				Body: storage.Body{Inline: text(restarts, storage.ChunkSize), Size: storage.ChunkSize},
+			})
+		}
+		slices.Sort(found)
+		if !slices.Equal(slices.Compact(found), upTo(100)) {
+			t.Errorf("messages read: %v", found)
+		}
+	})
 }

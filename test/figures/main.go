@@ -111,8 +111,8 @@ func parse(name string, args []string) (options, error) {
 	flags.IntVar(&o.readers, "readers", 0, "peers: number of accounts that are read, with 25 messages each (default 1000)")
 	flags.StringVar(&o.dir, "dir", "", "parent directory for the servers' data (default: a temporary directory on disk)")
 	flags.StringVar(&o.filled, "filled", "", "start, store, segments: directory in which to keep the store of 1,000,000 messages between runs; it is filled as needed")
-	flags.StringVar(&o.corpus, "corpus", "", "spam: directory or tar archive of labeled mail, with a file named index")
-	flags.StringVar(&o.older, "older", "", "intake: path of an older covey binary")
+	flags.StringVar(&o.corpus, "corpus", "", "spam, space-text: directory or tar archive of labeled mail, with a file named index")
+	flags.StringVar(&o.older, "older", "", "intake, compress-intake: path of an older covey binary")
 	flags.StringVar(&o.prefix, "prefix", thirdparty.Cache(), "directory in which to unpack Debian's postfix and rspamd packages")
 	flags.StringVar(&o.json, "json", "", "also write the figures to this file; all and cluster skip the rows already in it")
 	if err := flags.Parse(args); err != nil {

@@ -25,7 +25,7 @@ type row struct {
 // rows returns the single-node rows in the order of docs/reference/performance.md, without "peers".
 func rows() []row {
 	return []row{
-		largeRow, writtenRow, idleRow, pagesRow, listRow, latencyRow, deliverRow,
+		largeRow, writtenRow, lifetimeRow, attachmentSpaceRow, compressFetchRow, idleRow, pagesRow, listRow, latencyRow, deliverRow,
 		startRow, // must precede storeRow, which adds mail to the filledStore that they share
 		accountsRow, accountListRow, unitsRow, storeRow, mailboxRow, sortRow, searchRow, resyncRow, dayRow, neighborRow, moveRow, bulkRow, outboundRow, deadRow, backlogRow, mixRow, locateRow, sqlLogonRow, ldapLogonRow,
 		backupRow, incrementalRow, inboundRow, sieveRow,
@@ -40,11 +40,11 @@ func clusterRows() []row {
 	}
 }
 
-// allRows returns every row that can be run by name. The "intake" row is in neither "all" nor
-// "cluster", because it needs an older binary, and neither is "spam", which needs a corpus.
+// allRows returns every row that can be run by name. Some are in neither "all" nor "cluster":
+// "intake" and "compress-intake" need an older binary, and "spam" and "space-text" a corpus.
 // The "trained" row is a variant of "inbound", and "segments" needs a store of its own.
 func allRows() []row {
-	return slices.Concat(rows(), clusterRows(), []row{spamRow, intakeRow, trainedRow, segmentsRow})
+	return slices.Concat(rows(), clusterRows(), []row{spamRow, textSpaceRow, intakeRow, compressIntakeRow, trainedRow, segmentsRow})
 }
 
 // A figure is one measured value and its goal.

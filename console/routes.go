@@ -63,6 +63,9 @@ func routes() []route {
 		post("/cluster/replace", admin.NodeReplace, r.replaceNode, r.showNode),
 		post("/cluster/rebalance", admin.RebalanceStart, r.startRebalance, r.showCluster),
 		post("/cluster/rebalance/stop", admin.RebalanceStop, r.stopRebalance, r.showCluster),
+		get("/cluster/compact", admin.CompactStatus, r.showCompaction),
+		post("/cluster/compact", admin.CompactStart, r.startCompaction, r.showCompaction),
+		post("/cluster/compact/stop", admin.CompactStop, r.stopCompaction, r.showCompaction),
 
 		get("/domains", admin.DomainList, r.showDomains),
 		post("/domains", admin.DomainAdd, r.addDomain, r.showDomains),

@@ -30,7 +30,7 @@ func (n *Node) startAdmin(context.Context) error {
 		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.mailLog, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
 		ReleaseStalled: n.outbound.ReleaseStalled, Spam: e.spam,
 		Keys: n.keys, Accounts: n.accounts, SSO: n.sso, Backups: backups, Sources: n.sourceAddrs, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
-		ACME: n.acme, Certificates: n.certificates, Endpoint: n.endpoint,
+		ACME: n.acme, Certificates: n.certificates, Endpoint: n.endpoint, Compaction: n.compactionTarget(),
 		Version: n.cfg.Version, Hostname: n.cfg.Node.Hostname, Started: n.started, Load: n.load, DiskUsage: n.diskUsage,
 		Full: n.disk.fullSince, Listening: n.listening, Ready: n.readyErr, Check: n.check, Recover: n.agent.Recover, Logger: n.cfg.Logger,
 	})
@@ -39,6 +39,7 @@ func (n *Node) startAdmin(context.Context) error {
 	n.metrics.MustRegister(n.control.Collectors()...)
 	n.background.Go(func() { n.control.Run(n.work) })
 	n.background.Go(func() { n.control.RunRebalances(n.work) })
+	n.background.Go(func() { n.control.RunCompactions(n.work) })
 	n.background.Go(func() { n.control.Mover().Run(n.work) })
 	n.background.Go(func() { n.control.FinishRemovals(n.work) })
 	n.background.Go(func() { n.control.WatchClocks(n.work) })

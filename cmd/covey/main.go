@@ -53,6 +53,7 @@ type commands struct {
 	Deliver deliverCmd `cmd:"" help:"Deliver a message from standard input (local delivery agent for an MTA)."`
 	Bench   benchCmd   `cmd:"" help:"Benchmark any mail server."`
 	Check   checkCmd   `cmd:"" help:"Verify all checksums in a data directory, and check that its data is consistent."`
+	Compact compactCmd `cmd:"" help:"Free the disk space of purged mail and compress the log now, on every node. Exit with status 1 if anything was skipped."`
 
 	Junk junkCmd `cmd:"" help:"Manage allow and block lists, and each account's spam filing."`
 

@@ -90,6 +90,7 @@ func New(cfg Config) *Server {
 	s.addTrace()
 	s.addNodes()
 	s.addCluster()
+	s.addCompaction()
 	s.addSettings()
 	s.addBackups()
 	s.addUndelete()

@@ -121,6 +121,9 @@ const (
 	RebalanceStatus Op[admin.Empty, admin.Rebalance]                = admin.RebalanceStatus
 	RebalanceStart  Op[admin.RebalanceRequest, admin.Rebalance]     = admin.RebalanceStart
 	RebalanceStop   Op[admin.Empty, admin.Rebalance]                = admin.RebalanceStop
+	CompactStart    Op[admin.CompactRequest, admin.Compaction]      = admin.CompactStart
+	CompactStop     Op[admin.CompactRequest, admin.Compaction]      = admin.CompactStop
+	CompactStatus   Op[admin.CompactRequest, admin.Compaction]      = admin.CompactStatus
 	ClusterRecover  Op[admin.RecoverRequest, admin.RecoverPlan]     = admin.ClusterRecover
 	ClusterRenew    Op[admin.RenewRequest, admin.Done]              = admin.ClusterRenew
 	ClusterRestored Op[admin.Empty, admin.Done]                     = admin.ClusterRestored

@@ -53,6 +53,7 @@ const (
 	MethodTransfer        = peer.FirstBulk + 8             // to a shard's leader: shard, request → response; see transfer.Server.Serve
 	MethodLessons         = peer.FirstBulk + 9             // to a replica: see spam.Service.Serve
 	MethodSecure          = peer.FirstBulk + 10            // a step in securing an account; see node/internal/secure
+	MethodCompact         = peer.FirstBulk + 11            // starts, stops or shows the job of the node; see node/internal/compaction
 )
 
 // Kinds of one-way peer messages.

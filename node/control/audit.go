@@ -221,7 +221,7 @@ func isLoggable(field string) bool {
 		"remove_shares", "remove_tokens", "remove_second_factor",
 		"postmaster", "untried", "hold", "shard", "survivors", "force", "first",
 		"issuer", "subject", "client_id", "noPassword", "delegate", "read_only", "send_as",
-		"role", "domains", "expires", "two_factor", "change", "deliveries", "from", "all", "limit", "rate",
+		"role", "domains", "expires", "two_factor", "change", "deliveries", "from", "all", "limit", "rate", "erase",
 		"hourly", "daily", "bounces", "author", "sent_by":
 		return true
 	}

@@ -34,6 +34,7 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/doctor"
 	"github.com/covey-mail/covey/node/folder"
+	"github.com/covey-mail/covey/node/internal/compaction"
 	"github.com/covey-mail/covey/node/internal/dnscheck"
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/node/internal/secure"
@@ -75,6 +76,8 @@ type Config struct {
 	Spam      *spam.Service
 	ACME      *acme.Service
 	Stats     *stats.Recorder
+
+	Compaction compaction.Local // what covey compact works on
 
 	// Reopen resets the backoff for the domains, so that delivery is attempted even if their
 	// servers were unreachable a moment ago.
@@ -125,6 +128,8 @@ type Server struct {
 	secure   *secure.Service
 	removals removals
 
+	compaction *compaction.Service
+
 	transfer   *transfer.Server
 	moving     sync.Map             // the progress (admin.Move) of each MoveUser, by address
 	operations map[string]operation // by name; not changed after New
@@ -153,6 +158,7 @@ func New(cfg Config) *Server {
 		DropMail: s.dropMail, DropSessions: s.dropEndedSessions, ReviewScheduled: s.reviewScheduled, IsExternal: s.isExternalAccount,
 	})
 	s.secure = newSecure(s)
+	s.compaction = compaction.New(compaction.Config{Local: cfg.Compaction, Self: cfg.Folder.ID, Peers: s.peers, Connected: cfg.Links.Connected, Logger: s.log})
 	s.transfer = transfer.NewServer(transfer.ServerConfig{Shards: cfg.Shards, Mailboxes: cfg.Mailboxes, ProposeAll: cfg.Shards.ProposeAll})
 	for m, f := range map[peer.Method]func(context.Context, covey.NodeID, []byte) ([]byte, error){
 		cluster.MethodShards: s.serveShards, cluster.MethodQueue: s.serveQueue, cluster.MethodClock: s.serveClock,

@@ -198,3 +198,20 @@ func (w *world) syncDirectory() {
 		return len(newest) == 1
 	}))
 }
+
+// compact is "compact plain|erase". It changes nothing that people can see, now or after an undelete.
+// While a node is down, the command must say so, and still run on the others.
+func (w *world) compact(args []string) bool {
+	command := []string{"compact", "--data", w.front().Config.Node.Data}
+	if args[0] == "erase" {
+		command = append(command, "--erase")
+	}
+	_, err := w.Command(w.t.Context(), command...)
+	switch {
+	case w.stopped == nil && err != nil:
+		w.t.Fatalf("covey compact: %v", err)
+	case w.stopped != nil && (err == nil || !strings.Contains(err.Error(), w.stopped.Name())):
+		w.failf(validWorks, "covey compact did not name the node that is down: %v", err)
+	}
+	return true
+}

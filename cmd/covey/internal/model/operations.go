@@ -85,6 +85,7 @@ func operations() []operation {
 		{"undelete", 3, recovery | references, needsShards, params{aPersonWithDeleted}, (*world).undelete},
 		{"undelete-into", 2, recovery, needsShards, params{aPersonWithDeleted, aPerson}, (*world).undeleteInto},
 		{"purge-deleted", 1, 0, needsShards, params{aPerson}, (*world).purgeDeleted},
+		{"compact", 1, recovery, needsShards, params{oneOf("plain", "erase")}, (*world).compact},
 		{"backup", 2, recovery, needsShards, params{aNewBackup}, (*world).backUp},
 		{"restore", 2, recovery, needsShards, params{aBackup, aPersonWithDeleted, aFreeAddress}, (*world).restoreAccount},
 		{"restore-into", 1, recovery, needsShards, params{aBackup, anybody, aPerson}, (*world).restoreInto},

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/covey-mail/covey/node/admin"
+)
+
+func TestCompact(t *testing.T) {
+	t.Parallel()
+	const alice = "alice@example.org"
+	dir := serve(t)
+	prints := func(args string, want ...string) {
+		t.Helper()
+		got := ok(t, "", append(strings.Fields(args), "--data", dir)...)
+		for _, text := range want {
+			if !strings.Contains(got, text) {
+				t.Errorf("covey %s printed %q, want %q", args, got, text)
+			}
+		}
+	}
+	prints("domain add example.org")
+	prints("user add " + alice + " --hash {PLAIN}secret")
+	prints("user remove " + alice)
+	prints("compact --status", "idle")
+	prints("compact", "LOG_BEFORE", "done", "1 removed account", "covey user remove --purge")
+	prints("user remove --purge " + alice)
+	prints("compact --erase --node mail", "done (erase)", "backups")
+	prints("compact --stop", "done (erase)")
+	if c := decoded[admin.Compaction](t, "", "compact", "--data", dir); len(c.Nodes) != 1 || c.Nodes[0].State != admin.CompactDone || c.Nodes[0].BytesAfter == 0 || c.RemovedAccounts != 0 {
+		t.Errorf("with --json: %+v", c)
+	}
+	if got := fails(t, "", "compact", "--node", "nowhere", "--data", dir); !strings.Contains(got, "unknown node nowhere") {
+		t.Errorf("with an unknown node: %q", got)
+	}
+}
+
+func TestCompactNamesWhatItSkipped(t *testing.T) {
+	running, done := admin.NodeCompaction{State: admin.CompactRunning, Erase: true}, admin.NodeCompaction{State: admin.CompactDone, Erase: true}
+	down := admin.NodeCompaction{State: admin.CompactUnreachable, Error: "the node is down"}
+	for _, test := range []struct {
+		name          string
+		first, latest admin.NodeCompaction
+		want          string
+	}{
+		{"done", running, done, ""},
+		{"held segment", running, admin.NodeCompaction{State: admin.CompactIncomplete, Erase: true, Skipped: []string{"segment 7: held"}}, "node n1: segment 7: held"},
+		{"went down", running, down, "node n1: the node is down"},
+		{"came back with an earlier job", down, done, "node n1: the node is down"},
+		{"restarted", running, admin.NodeCompaction{State: admin.CompactIdle}, "node n1: the node restarted"},
+		{"stopped", running, admin.NodeCompaction{State: admin.CompactStopped, Erase: true}, "node n1: stopped"},
+		{"followed by a plain compaction", running, admin.NodeCompaction{State: admin.CompactDone}, "node n1: another compaction"},
+	} {
+		test.first.Node, test.latest.Node = "n1", "n1"
+		result := updateCompaction(admin.Compaction{Nodes: []admin.NodeCompaction{test.first}}, admin.Compaction{Nodes: []admin.NodeCompaction{test.latest}})
+		err := (&compactCmd{Erase: true}).outcome(result)
+		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s: error %v, want %q", test.name, err, test.want)
+		}
+	}
+}

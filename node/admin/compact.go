@@ -1,0 +1,64 @@
+package admin
+
+import "time"
+
+// Operations that compact the logs now. Each node runs its own job, which outlives the caller.
+const (
+	CompactStart  = "compact.start"  // CompactRequest → Compaction; restarts the jobs that are running
+	CompactStop   = "compact.stop"   // CompactRequest → Compaction
+	CompactStatus = "compact.status" // CompactRequest → Compaction
+)
+
+// A CompactRequest selects the nodes of a compaction.
+type CompactRequest struct {
+	Node  string `json:"node,omitempty"`  // empty for all nodes
+	Erase bool   `json:"erase,omitempty"` // for CompactStart: also remove all purged content from the nodes' files
+}
+
+// A Compaction describes the running or the latest job of each selected node.
+type Compaction struct {
+	Nodes []NodeCompaction `json:"nodes"`
+
+	// What the finished jobs left alone because it can still be recovered.
+	Recoverable     DeletedTotal `json:"recoverable"`
+	RemovedAccounts int64        `json:"removed_accounts"`
+}
+
+// A CompactState is the state of a node's job.
+type CompactState string
+
+// The states of a node's job.
+const (
+	CompactIdle        CompactState = "idle" // there has been none since the node started
+	CompactRunning     CompactState = "running"
+	CompactDone        CompactState = "done"
+	CompactIncomplete  CompactState = "incomplete" // it ran to its end, but see Skipped
+	CompactStopped     CompactState = "stopped"
+	CompactFailed      CompactState = "failed"
+	CompactUnreachable CompactState = "unreachable" // the node is down or runs an older release
+)
+
+// A NodeCompaction is the job of one node.
+type NodeCompaction struct {
+	Node     string       `json:"node"`
+	Hostname string       `json:"hostname"` // empty if unknown
+	State    CompactState `json:"state"`
+	Erase    bool         `json:"erase"`
+	Started  time.Time    `json:"started,omitzero"`
+	Finished time.Time    `json:"finished,omitzero"`
+
+	// The progress of a running job. The steps are "catch up", "compact", "erase", "compress" and
+	// "erase files". The last counts files, and the three before it count segments.
+	Step  string `json:"step,omitempty"`
+	Done  int    `json:"done,omitempty"`
+	Total int    `json:"total,omitempty"`
+
+	// The size of the log on disk, and the number of segments that were rewritten.
+	BytesBefore int64 `json:"bytes_before"`
+	BytesAfter  int64 `json:"bytes_after"`
+	Compacted   int   `json:"compacted"`
+	Compressed  int   `json:"compressed"`
+
+	Skipped []string `json:"skipped,omitempty"` // shards, segments and files, each with the reason
+	Error   string   `json:"error,omitempty"`   // why the job failed or the node is unreachable
+}

@@ -1,0 +1,106 @@
+package compaction
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/storage"
+)
+
+// A testNode has no shards, and a compactor that runs until it is given a result.
+type testNode struct {
+	*runner
+	results chan storage.CompactResult
+	steps   []string
+}
+
+func newTestNode(t *testing.T, local Local) *testNode {
+	n := &testNode{results: make(chan storage.CompactResult)}
+	local.Shards = func() map[covey.ShardID]storage.State { return nil }
+	if local.CatchUp == nil {
+		local.CatchUp = func(context.Context, covey.ShardID) error { return nil }
+	}
+	local.CheckSpace = func() error { return nil }
+	local.Compact = func(ctx context.Context, o storage.CompactOptions) (storage.CompactResult, error) {
+		n.steps = append(n.steps, map[bool]string{false: "compact", true: "erase"}[o.Erase])
+		select {
+		case r := <-n.results:
+			return r, nil
+		case <-ctx.Done():
+			return storage.CompactResult{}, ctx.Err()
+		}
+	}
+	local.EraseFiles = func(context.Context, func(int, int)) ([]string, error) {
+		n.steps = append(n.steps, "files")
+		return nil, nil
+	}
+	n.runner = newRunner(local, slog.New(slog.DiscardHandler))
+	go n.run(t.Context()) // synctest waits for it
+	return n
+}
+
+func (n *testNode) want(t *testing.T, state admin.CompactState, steps ...string) admin.NodeCompaction {
+	t.Helper()
+	synctest.Wait()
+	j := n.report().Job
+	if j.State != state || !slices.Equal(n.steps, steps) {
+		t.Fatalf("job %+v after %q, want %s after %q", j, n.steps, state, steps)
+	}
+	return j
+}
+
+func TestRequestRestartsRunningJob(t *testing.T) {
+	d := directorytest.New(t)
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, Local{Directory: d})
+		n.stop()
+		n.want(t, admin.CompactIdle)
+		n.start(request{Erase: true})
+		n.want(t, admin.CompactRunning, "erase")
+		n.start(request{}) // must not end the erasure
+		n.want(t, admin.CompactRunning, "erase", "erase")
+		n.results <- storage.CompactResult{}
+		n.want(t, admin.CompactDone, "erase", "erase", "files")
+
+		n.steps = nil
+		n.start(request{})
+		n.want(t, admin.CompactRunning, "compact")
+		n.stop()
+		n.want(t, admin.CompactStopped, "compact")
+	})
+}
+
+func TestJobReportsWhatItSkipped(t *testing.T) {
+	d := directorytest.New(t)
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, Local{Directory: d, CatchUp: func(context.Context, covey.ShardID) error { return covey.Errorf(covey.Unavailable, "no leader") }})
+		n.start(request{Erase: true})
+		<-time.After(catchUpTimeout / 2)
+		n.want(t, admin.CompactRunning)
+		n.results <- storage.CompactResult{Skipped: slices.Repeat([]storage.SkippedSegment{{Number: 7, Reason: "held"}}, maxSkipped+1)}
+		got := n.want(t, admin.CompactIncomplete, "erase", "files").Skipped
+		if len(got) != maxSkipped+1 || got[0] != "the directory is behind: no leader" || got[1] != "segment 7: held" || !strings.HasPrefix(got[maxSkipped], "2 more") {
+			t.Errorf("skipped %q", got)
+		}
+	})
+}
+
+func TestRecoverableMailIsCountedOncePerShard(t *testing.T) {
+	one := admin.DeletedTotal{Messages: 1, Bytes: 10}
+	got := combine([]report{
+		{},
+		{Recoverable: map[covey.ShardID]admin.DeletedTotal{1: one, 2: one}, RemovedAccounts: 4},
+		{Recoverable: map[covey.ShardID]admin.DeletedTotal{2: one, 3: one}, RemovedAccounts: 4},
+	})
+	if got.Recoverable != (admin.DeletedTotal{Messages: 3, Bytes: 30}) || got.RemovedAccounts != 4 {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -15,12 +15,13 @@ func (n *Node) compactionTarget() compaction.Local {
 	}
 }
 
-// checkEraseSpace returns an error if eraseFiles would have to use the disk's reserve.
+// checkEraseSpace returns an error if eraseFiles would fail for lack of space, before hours are
+// spent on the log.
 func (n *Node) checkEraseSpace() error {
 	need, err := n.eraseSpace()
-	if free := max(n.disk.spare(), 0); err == nil && need > free {
+	if free, _ := n.compactionSpace(); err == nil && need > free {
 		return covey.Errorf(covey.DiskFull, "too little disk space: erasing needs %s, and %s is free; `covey compact` without --erase may free enough",
-			bytesize.Format(need), bytesize.Format(free))
+			bytesize.Format(need), bytesize.Format(max(free, 0)))
 	}
 	return err
 }

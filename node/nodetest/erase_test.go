@@ -144,7 +144,7 @@ func TestErase(t *testing.T) {
 	})
 	c.WaitFor("a search index", func() bool {
 		runIMAP(t, n, owner, "SELECT INBOX", "SEARCH BODY "+purged)
-		return slices.ContainsFunc(c.Nodes(), func(n *Node) bool { return hasPrefixed(filesWith(t, n, purged[3:]), "index/") })
+		return slices.ContainsFunc(c.Nodes(), func(n *Node) bool { return strings.Contains(strings.Join(filesWith(t, n, purged[3:]), " "), ".text/") })
 	})
 
 	result := compact(t, n, admin.CompactRequest{})
@@ -282,7 +282,9 @@ func TestAPICompaction(t *testing.T) {
 	newAPIClient(t, op.n, admin.ReadOnly).want(403, "POST /cluster/compaction", "{}")
 	op.want(404, "POST /cluster/compaction", `{"node":"nowhere"}`)
 	op.want(202, "POST /cluster/compaction", `{"erase":true}`, `"erase":true`)
-	WaitFor(t, "the end of the job", func() bool { return strings.Contains(op.want(200, "GET /cluster/compaction", "").text, `"state":"done"`) })
+	WaitFor(t, "the end of the job", func() bool {
+		return strings.Contains(op.want(200, "GET /cluster/compaction", "").text, `"state":"done"`)
+	})
 	op.want(204, "DELETE /cluster/compaction", "")
 	op.want(200, fmt.Sprint("GET /audit?operation=", admin.CompactStart), "", `"erase":"true"`)
 }

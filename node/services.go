@@ -135,6 +135,7 @@ func (n *Node) startCompactor() error {
 	c, err := storage.NewCompactor(storage.CompactorConfig{
 		Log: e.log, Shards: e.replicas.Placers, Damaged: e.scrubber.Suspect, Checkpoint: e.host.Checkpoint,
 		ProposeNoop: n.proposeNoop, Space: n.compactionSpace, NeedSpace: n.disk.compactionNeeds.Store, Reclaiming: n.disk.lendStartReserve,
+		Compression: e.directory.Compression, CompressAfter: time.Duration(n.cfg.Limits.CompressAfter),
 		Tick: tick.C, Metrics: m, Logger: n.cfg.Logger,
 	})
 	if err != nil {

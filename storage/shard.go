@@ -314,7 +314,14 @@ func (s *shard) recover(replay func(uint64, func([]seglog.Command) []any) error,
 func (s *shard) Checkpoint() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.checkpoint()
+	index, err := s.checkpoint()
+	if d, ok := s.m.t.(*database); ok && err == nil {
+		if d.truncateWAL(); d.err != nil {
+			s.broken = fmt.Errorf("checkpoint shard %d: %w", s.cfg.Shard, d.err)
+			return 0, s.broken
+		}
+	}
+	return index, err
 }
 
 func (s *shard) checkpoint() (uint64, error) {

@@ -17,8 +17,8 @@ const walLimit = 16 << 20
 // because a checkpoint modifies the file, and so forces the copy to be aborted.
 const walLimitCopying = 256 << 20
 
-// walRetainBytes is the size to which the WAL file is truncated after a checkpoint, so that a burst
-// of activity does not leave a large file behind.
+// walRetainBytes is the size to which the WAL file is truncated by the first commit after a
+// checkpoint. See also truncateWAL.
 const walRetainBytes = 4 << 20
 
 // commit implements tables. It does not sync.
@@ -173,4 +173,13 @@ func (d *database) checkpoint() {
 		d.fail(fmt.Errorf("checkpoint of %s is incomplete: busy %d, %d of %d frames", d.path, busy, done, frames))
 	}
 	d.frames = 0 // the next write restarts the WAL
+}
+
+// truncateWAL frees the space of a WAL that has just been checkpointed. SQLite shrinks the file only
+// at the next commit, so an idle shard would keep up to walLimit. The checkpoints that a busy shard
+// runs by itself leave the file to be reused.
+func (d *database) truncateWAL() {
+	if d.frames == 0 && !d.source.Copying() {
+		d.query("PRAGMA wal_checkpoint(TRUNCATE)").run()
+	}
 }

@@ -222,3 +222,15 @@ func TestVacuumCanceled(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestIdleShardKeepsNoWAL(t *testing.T) {
+	disk := durabletest.NewDisk()
+	p := withDeletedRows(t, disk)
+	defer p.unplug()
+	if err := p.checkpoint(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	if wal, err := durable.ReadFile(disk, "/node/shards/1.db-wal", 1<<30); err != nil || len(wal) > 0 {
+		t.Errorf("the WAL has %d bytes, error %v", len(wal), err)
+	}
+}

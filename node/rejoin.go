@@ -214,6 +214,18 @@ func (n *Node) serveRejoin() {
 	n.links.HandleJoin(cluster.MethodRejoin, s.Serve)
 }
 
-// replicaBytes estimates the disk space that a copy of this node's replicas needs. Snapshots arrive
-// uncompressed, so the size of the log on this disk would be too little.
-func (n *Node) replicaBytes() int64 { return n.engine.log.Totals().Size + n.databaseBytes() }
+// replicaBytes estimates the disk space that a copy of this node's replicas needs. Each shard arrives
+// uncompressed, and stays so if compression has been turned off.
+func (n *Node) replicaBytes() int64 {
+	log := n.engine.log.Totals()
+	size := log.Size
+	if n.engine.directory.Compression() {
+		var largest int64
+		for _, st := range n.engine.replicas.Copy() {
+			live, _ := st.LiveTotal() // a failed shard cannot be copied
+			largest = max(largest, live.Bytes)
+		}
+		size = min(size, log.Disk+largest)
+	}
+	return size + n.databaseBytes()
+}

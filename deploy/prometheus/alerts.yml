@@ -162,6 +162,13 @@ groups:
         annotations:
           summary: 'Checkpoints are failing on {{ $labels.instance }}'
           description: 'Check the disk. Without checkpoints, the write-ahead log keeps growing.'
+      - alert: CoveyCompactionFailing
+        expr: increase(covey_compact_errors_total[2h]) > 1
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: 'Compaction or compression keeps failing on {{ $labels.instance }}'
+          description: 'Disk space is not being freed. The log of the node has the cause.'
       - alert: CoveyLogTooLarge
         expr: covey_disk_dead_bytes > 2 * covey_disk_mail_bytes + 1e9 or covey_log_bytes > 3 * covey_log_live_bytes + 1e9
         for: 1h

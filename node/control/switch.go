@@ -212,6 +212,10 @@ func (s *Server) checkSpaceForAll(ctx context.Context, nodes []covey.NodeID) err
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	loads := s.cfg.Links.Loads(ctx)
+	ratio := 1.0
+	if log := s.cfg.Log.Totals(); log.Size > 0 && s.cfg.Directory.Compression() {
+		ratio = float64(log.Disk) / float64(log.Size)
+	}
 	for _, id := range nodes {
 		load, known := loads[id]
 		if id == s.cfg.Folder.ID {
@@ -222,20 +226,23 @@ func (s *Server) checkSpaceForAll(ctx context.Context, nodes []covey.NodeID) err
 		if !known {
 			return covey.Errorf(covey.Unavailable, "node %s did not report its free disk space; try again", id)
 		}
-		if err := checkSpace(id, int64(load.DiskFree), shards); err != nil {
+		if err := checkSpace(id, int64(load.DiskFree), shards, ratio); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func checkSpace(id covey.NodeID, free int64, shards []admin.Shard) error {
-	var need int64
+// checkSpace returns an error unless the shards that a node lacks fit in its free space. Compression
+// shrinks mail to ratio times its size, but each shard arrives uncompressed.
+func checkSpace(id covey.NodeID, free int64, shards []admin.Shard, ratio float64) error {
+	var plain, largest int64
 	for _, sh := range shards {
 		if !hasCopy(sh, id) {
-			need += sh.LiveData + sh.LiveData/4 // LiveData does not include the shard's database
+			plain, largest = plain+sh.LiveData, max(largest, sh.LiveData)
 		}
 	}
+	need := largest + int64(ratio*float64(plain-largest)) + plain/4 // LiveData does not include the databases
 	if free < need {
 		return covey.Errorf(covey.Denied, "node %s needs %s for a copy of the other node's mail, but has %s free: add disk space first", id, bytesize.Format(need), bytesize.Format(free))
 	}

@@ -75,3 +75,11 @@ func (f osFile) Allocate(size int64) error {
 }
 
 func (f osFile) Sync() error { return datasync(f.File) }
+
+// NoReadAhead tells the kernel to read only the requested parts of f. It is only a hint, and has no
+// effect on other file systems than OS.
+func NoReadAhead(f File) {
+	if f, ok := f.(osFile); ok {
+		noReadAhead(f.File)
+	}
+}

@@ -25,6 +25,10 @@ func allocate(f *os.File, from, to int64) error {
 	return nil
 }
 
+func noReadAhead(f *os.File) {
+	_ = control(f, "fadvise", func(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_RANDOM) }) // only a hint
+}
+
 // control runs a system call on f's descriptor, retrying on EINTR.
 func control(f *os.File, name string, call func(fd int) error) error {
 	conn, err := f.SyscallConn()

@@ -7,3 +7,5 @@ import "os"
 func datasync(f *os.File) error { return f.Sync() }
 
 func allocate(f *os.File, _, to int64) error { return f.Truncate(to) }
+
+func noReadAhead(*os.File) {}

@@ -57,6 +57,7 @@ func (l *Log) examine(s *segment, buf []byte) error {
 		return err
 	}
 	defer f.Close()
+	durable.NoReadAhead(f) // or the kernel reads four times as much
 	if err := s.identify(f, info.Size(), buf); err != nil {
 		return err
 	}

@@ -162,7 +162,7 @@ func TestErase(t *testing.T) {
 	runIMAP(t, n, keeper, "SELECT INBOX", `STORE 1 +FLAGS (\Deleted)`, "EXPUNGE")
 	MustRun(t, n, ops.UserRemove, admin.Name{Name: removed})
 
-	// The last node misses the purges. It is named, and has to apply them before it erases.
+	// The last node misses the purges. It is named, and can be erased when it is back.
 	late := c.Nodes()[2]
 	lateName := late.Name()
 	late.Stop()
@@ -171,13 +171,14 @@ func TestErase(t *testing.T) {
 		return err == nil
 	})
 	MustRun(t, n, ops.UserPurge, admin.Name{Name: leaver})
-	wantJobs(t, compact(t, n, admin.CompactRequest{Erase: true}), 3, lateName)
+	wantJobs(t, compact(t, n, admin.CompactRequest{Erase: true, Node: lateName}), 1, lateName)
 	if len(filesWith(t, late, purged)) == 0 {
 		t.Fatal("the marker is not on the node that was down")
 	}
 	late.Start()
-	result = compact(t, late, admin.CompactRequest{Erase: true, Node: lateName})
-	wantJobs(t, result, 1)
+	c.Settle()
+	result = compact(t, late, admin.CompactRequest{Erase: true})
+	wantJobs(t, result, 3)
 	if result.Recoverable.Messages != 1 || result.RemovedAccounts != 1 {
 		t.Errorf("left alone %+v and %d accounts, want a message and an account", result.Recoverable, result.RemovedAccounts)
 	}
@@ -187,7 +188,6 @@ func TestErase(t *testing.T) {
 		}
 	}
 
-	c.Settle()
 	for _, user := range []string{keeper, removed} {
 		MustRun(t, n, ops.Undelete, undeleteRequest(user, ""))
 		wantInbox(t, n, user, recoverable)

@@ -15,7 +15,7 @@ import (
 // Bounds on the scrub rate, in bytes per second. The maximum keeps scrubbing from slowing down mail
 // delivery, and the minimum lets a node with little data finish a pass early.
 const (
-	minScrubRate = 256 << 10
+	minScrubRate = 32 << 10
 	maxScrubRate = 16 << 20
 )
 
@@ -72,7 +72,7 @@ type ScrubberConfig struct {
 	Fetch func(context.Context, covey.ShardID, Part) ([]byte, error)
 
 	// Every is the interval between passes and the target duration of one pass. The read rate is
-	// kept between 256 KiB/s and 16 MiB/s, so a pass may take more or less time. The default is one
+	// kept between 32 KiB/s and 16 MiB/s, so a pass may take more or less time. The default is one
 	// week.
 	Every time.Duration
 
@@ -307,19 +307,17 @@ func (s *Scrubber) wait(ctx context.Context, d time.Duration) {
 
 // A throttle limits the read rate of a pass.
 type throttle struct {
-	s     *Scrubber
-	rate  int64 // bytes per second
-	delay time.Duration
+	s    *Scrubber
+	rate int64 // bytes per second
+	read int64 // bytes since the last pause
 }
 
-// wait accounts for n bytes read and pauses once the accumulated delay reaches 100 ms. It returns
-// ctx's error.
+// wait accounts for n bytes read. It pauses after 100 ms worth of bytes, but not for less than
+// 64 KiB, because waking an idle process costs more than reading a message. It returns ctx's error.
 func (p *throttle) wait(ctx context.Context, n int64) error {
-	const step = 100 * time.Millisecond
-	p.delay += time.Duration(n) * time.Second / time.Duration(p.rate)
-	if p.delay >= step {
-		p.s.wait(ctx, p.delay)
-		p.delay = 0
+	if p.read += n; p.read >= max(p.rate/10, 64<<10) {
+		p.s.wait(ctx, time.Duration(p.read)*time.Second/time.Duration(p.rate))
+		p.read = 0
 	}
 	return ctx.Err()
 }

@@ -287,7 +287,7 @@ func TestScrubResumes(t *testing.T) {
 		m := startMachine(t, durabletest.NewDisk(), t.TempDir())
 		defer m.close()
 		var found []int
-		newScrubber := m.interleave(100, 20<<10, &found) // 8 seconds at the minimum rate
+		newScrubber := m.interleave(100, 20<<10, &found) // a minute at the minimum rate
 		var at storage.ScrubPosition
 		for restarts := 0; restarts == 0 || at != (storage.ScrubPosition{}); restarts++ {
 			if restarts == 20 {
@@ -295,9 +295,9 @@ func TestScrubResumes(t *testing.T) {
 			}
 			s := newScrubber()
 			s.Resume(at)
-			run(t, s, time.Second)
+			run(t, s, 8*time.Second)
 			if at = s.Position(); restarts == 0 && at.Next == 0 {
-				t.Fatalf("position after a second: %+v", at)
+				t.Fatalf("position after the first run: %+v", at)
 			}
 			m.propose(1, storage.Deliver{
 				ID: covey.DeliveryID{Node: 8, Seq: uint64(restarts)}, Time: noon, Recipients: []storage.Recipient{{Account: 1, Mailbox: "INBOX"}},

@@ -98,8 +98,8 @@ func (l *lab) evict(dir string) (string, error) {
 	return "file contents evicted, but not inodes", thirdparty.DropCache(dir)
 }
 
-// idle measures CPU time and memory while no client is connected. Scrubbing is included: the small
-// node finishes its pass during the initial pause, and the large one is still reading at the end.
+// idle measures CPU time and memory while no client is connected. Scrubbing is included: both nodes
+// have so little mail that they read it at the minimum rate.
 func (t *segmentsTest) idle(ctx context.Context) error {
 	d := t.loadDuration(time.Minute, time.Second)
 	t.logf("idle for %v", d*3/2)

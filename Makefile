@@ -63,6 +63,7 @@ bench-cluster:
 # Checks that every benchmark still runs. The figures mean nothing.
 bench-rows-short:
 	go run ./test/figures all -short
+	go run ./test/figures segments -short
 	go run ./test/figures peers -short
 	go run ./test/figures cluster -short
 

@@ -70,7 +70,10 @@ func newCluster(ctx context.Context, o options) (*cluster, error) {
 		if err != nil {
 			return nil, err
 		}
-		h.args, h.bin = append(h.args, "--init"), cmp.Or(o.upgradeFrom, o.bin)
+		h.args = append(h.args, "--init")
+		if o.upgradeFrom != "" {
+			h.bin, h.env = o.upgradeFrom, c.settings(h.ip)
+		}
 		c.hosts = append(c.hosts, h)
 	}
 	if o.nodes == pairNodes { // as in the guide: one server, which another joins
@@ -99,7 +102,7 @@ func (c *cluster) newMember(peers []string) (*host, error) {
 		return nil, err
 	}
 	c.setJoin(h, peers)
-	h.env = c.settings(h.ip)
+	h.env = append(c.settings(h.ip), compressAfter)
 	return h, nil
 }
 
@@ -115,14 +118,14 @@ func peerAddrs(hosts []*host) (addrs []string) {
 	return addrs
 }
 
-// settings returns the environment for a node. Small segments and frequent checkpoints make every
-// background task run within a round.
+// settings returns the environment for a node of any version. Small segments and frequent checkpoints
+// make every background task run within a round.
 func (c *cluster) settings(ip string) []string {
 	env := []string{
 		"COVEY_NODE_HOSTNAME=mail.example.org", "COVEY_LISTEN_METRICS=127.0.0.1:9925",
 		"COVEY_LIMITS_LMTP_PEERS=" + subnet + "0/24", "COVEY_LIMITS_PER_ADDRESS=1000",
 		"COVEY_LIMITS_CHECKPOINT_EVERY=2s", "COVEY_LIMITS_COMPACT_EVERY=1s",
-		fmt.Sprintf("COVEY_LIMITS_SEGMENT_SIZE=%d", 4<<20), fmt.Sprintf("COVEY_LIMITS_DISK_RESERVE=%d", 16<<20),
+		fmt.Sprintf("COVEY_LIMITS_SEGMENT_SIZE=%d", 2<<20), fmt.Sprintf("COVEY_LIMITS_DISK_RESERVE=%d", 16<<20),
 		fmt.Sprintf("COVEY_LIMITS_LOG_KEEP=%d", 128<<10),
 		fmt.Sprintf("COVEY_CLUSTER_SHARDS=%d", c.shards),
 		"COVEY_OUTBOUND_SMARTHOST=" + smarthostAddr, "COVEY_LIMITS_OUTBOUND_RECIPIENTS=0",

@@ -64,6 +64,9 @@ var faults = []fault{
 	{name: "F-71", what: "account moves during a failure", do: moveAccounts(anyFailure)},
 	{name: "F-72", what: "new shards and a rebalance, each during a failure", do: growAndRebalance},
 	{name: "F-80", what: "a permanent standby 100 ms away", do: distantStandby, unsupported: needsTAP},
+	{name: "F-90", what: "compaction and erasure", do: compactDuring(noFault), clean: true},
+	{name: "F-91", what: "compaction and erasure during a failure", do: compactDuring(anyFailure)},
+	{name: "F-92", what: "compaction and erasure on a full disk", do: compactDuring(fullDisk)},
 }
 
 // needs returns a function for fault.unsupported that checks for a cgroup v1 controller.

@@ -21,11 +21,12 @@ const (
 var outgrowSteps = []fault{
 	{name: "G-1", what: "load on the old version", do: noFault},
 	{name: "G-2", what: "rolling upgrade", do: upgrade, clean: true},
-	{name: "G-3", what: "more nodes", do: addNodes},
-	{name: "G-4", what: "more shards, and kill of a node", do: func(c *cluster) error {
+	{name: "G-3", what: "compression is turned on", do: startCompressing},
+	{name: "G-4", what: "more nodes", do: addNodes},
+	{name: "G-5", what: "more shards, and kill of a node", do: func(c *cluster) error {
 		return c.grow(finalShards, func(c *cluster) error { return c.crash(c.random()) })
 	}},
-	{name: "G-5", what: "rebalance, and kill of the node that runs it", do: func(c *cluster) error {
+	{name: "G-6", what: "rebalance, and kill of the node that runs it", do: func(c *cluster) error {
 		return c.rebalance(func(c *cluster) error { return c.crash(c.directoryLeader()) })
 	}},
 }
@@ -43,8 +44,8 @@ func (c *cluster) outgrow(ctx context.Context, round func(fault) error) error {
 	return nil
 }
 
-// upgrade restarts one node at a time with the new binary. If the old version cannot add shards, neither
-// can the cluster before the last node is upgraded.
+// upgrade restarts one node at a time with the new binary. Before the last node is upgraded, the
+// cluster must not start compressing, nor add shards if the old version cannot.
 func upgrade(c *cluster) error {
 	old, err := call(c.hosts[0], ops.ClusterSet, admin.Settings{})
 	if err != nil {
@@ -56,11 +57,16 @@ func upgrade(c *cluster) error {
 				c.ledger.report(falseReply, "shards were added while %s ran the old version", h.name)
 			}
 		}
+		if i > 0 {
+			if _, err := c.hosts[0].operate("cluster", "set", "--compression", "on"); err == nil {
+				c.ledger.report(falseReply, "compression was turned on while %s ran the old version", h.name)
+			}
+		}
 		h.logf("upgrade")
 		if err := h.stop(25 * time.Second); err != nil {
 			c.ledger.report(brokenSession, "%v", err)
 		}
-		h.bin = c.bin
+		h.bin, h.env = c.bin, append(h.env, compressAfter)
 		if err := h.start(); err != nil {
 			return err
 		}

@@ -128,6 +128,9 @@ func run(ctx context.Context, o options) error {
 	if n := s.numViolations(); n > 0 && err == nil {
 		err = fmt.Errorf("seed %d: %d violations: %v", o.seed, n, s.Violations)
 	}
+	if err == nil && ctx.Err() == nil {
+		err = c.checkCompressed()
+	}
 	return err
 }
 
@@ -161,6 +164,7 @@ func (c *cluster) round(ctx context.Context, f fault, from map[string]history.Ac
 	}
 	gap, shard := c.measureGaps(f, injected, recovered, healed)
 	to, err := c.verify(ctx, from, began)
+	l.totals.Compressed = max(l.totals.Compressed, c.compressedSegments())
 	x := l.totals.fault(f.name)
 	x.Times++
 	x.Back = append(x.Back, recovered.Sub(healed).Seconds())

@@ -26,6 +26,7 @@ type totals struct {
 	Changes      int            // acknowledged flag changes, moves and deletions
 	Histories    int            // histories checked for linearizability
 	Undecided    int            // linearizability checks that timed out
+	Compressed   int            // the largest number of compressed segments after any round, on all nodes together
 	Violations   map[string]int // by kind
 	Faults       map[string]*faultTotals
 	Skipped      map[string]string // reason for each fault that this machine does not support
@@ -127,6 +128,7 @@ func (s *totals) table(w io.Writer) {
 	}
 	fmt.Fprintf(w, "| %d (%d) | %d |\n", s.Histories, s.Undecided, s.Violations[stale])
 	fmt.Fprintf(w, "outbound mail: %d sent, %d arrived by the last round, %d duplicates\n", s.Sent, s.Arrived, s.Again)
+	fmt.Fprintf(w, "compressed segments: up to %d\n", s.Compressed)
 	for _, kind := range []string{bounced, divergent, crashed, unrecovered, brokenSession} {
 		if n := s.Violations[kind]; n > 0 {
 			fmt.Fprintf(w, "%s: %d\n", kind, n)

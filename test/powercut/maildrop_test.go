@@ -4,9 +4,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/test/process"
 )
 
 // openMaildrop opens a POP3 session; each user's password is its name.
@@ -128,6 +130,14 @@ func (l *ledger) verify(addr string, users []string) (problems []string, err err
 		}
 	}
 	return problems, nil
+}
+
+// mustVerify ends the test unless the node has exactly the mail that the ledger expects.
+func (l *ledger) mustVerify(t *testing.T, node *process.Node) {
+	t.Helper()
+	if problems, err := l.verify(node.Addr("pop3"), users); err != nil || len(problems) > 0 {
+		t.Fatalf("verify: %v %q\n%s", err, problems, node.Log())
+	}
 }
 
 // judge compares one stored message with the ledger.

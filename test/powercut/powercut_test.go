@@ -2,6 +2,7 @@ package powercut
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -17,10 +18,10 @@ import (
 	"github.com/covey-mail/covey/test/process"
 )
 
-// settings make the rare frequent: checkpoints, and compaction of small segments.
+// settings make the rare frequent: checkpoints, and compaction and compression of small segments.
 var settings = []string{
 	"COVEY_LIMITS_CHECKPOINT_EVERY=300ms", "COVEY_LIMITS_COMPACT_EVERY=200ms", "COVEY_LIMITS_SEGMENT_SIZE=1048576",
-	"COVEY_CLUSTER_SHARDS=4", "COVEY_LIMITS_DISK_RESERVE=16777216",
+	"COVEY_CLUSTER_SHARDS=4", "COVEY_LIMITS_DISK_RESERVE=16777216", "COVEY_LIMITS_COMPRESS_AFTER=100ms",
 }
 
 var users = []string{"u0", "u1", "u2", "u3", "u4", "u5"}
@@ -68,7 +69,8 @@ func begin(t *testing.T, bin, data string) *process.Node {
 // stamp is how reports tell moments apart.
 const stamp = "15:04:05.000000"
 
-// TestPowerCut cuts the power of a node under load, again and again.
+// TestPowerCut cuts the power of a node under load, again and again. In two of every three
+// rounds, covey compact is running, with or without --erase.
 func TestPowerCut(t *testing.T) {
 	n := rounds(t)
 	bin := build(t)
@@ -79,10 +81,11 @@ func TestPowerCut(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	node := begin(t, bin, data)
 	defer func() { node.Kill() }()
-	l, compacted := newLedger(), 0
+	l, compacted, compressed := newLedger(), 0, 0
 	for round := range n {
 		after := time.Duration(200+r.IntN(2800)) * time.Millisecond
 		stop := l.load(node, r.Uint64())
+		stopCompacting := keepRunning(node, [][]string{{"compact"}, {"compact", "--erase"}, nil}[round%3])
 		wait(after, node)
 		compacted += removedSegments(node)
 		cutAt := time.Now()
@@ -91,7 +94,10 @@ func TestPowerCut(t *testing.T) {
 		}
 		node.Kill()
 		stop()
+		stopCompacting()
 		d.remount(t)
+		_, found := process.Segments(data)
+		compressed = max(compressed, found)
 		if r.IntN(3) == 0 { // once more, while it recovers
 			cutDuringStart(t, d, bin, data, time.Duration(r.IntN(300))*time.Millisecond)
 		}
@@ -115,12 +121,36 @@ func TestPowerCut(t *testing.T) {
 	if compacted == 0 {
 		t.Errorf("no segment was removed in %d rounds: compaction did not run", n)
 	}
+	if compressed == 0 && n >= minCompressingRounds {
+		t.Errorf("no segment was compressed in %d rounds", n)
+	}
+	t.Logf("%d segments were removed; up to %d were compressed after a cut", compacted, compressed)
 	if l.acked < n {
 		t.Errorf("only %d messages were acknowledged in %d rounds: the load did not run", l.acked, n)
 	}
-	if out, err := node.Covey(t.Context(), "", "check"); err != nil {
-		t.Errorf("check: %v\n%s", err, out)
+	for _, args := range [][]string{{"compact", "--erase"}, {"check"}} {
+		if out, err := node.Covey(t.Context(), "", args...); err != nil {
+			t.Errorf("covey %v: %v\n%s", args, err, out)
+		}
 	}
+	l.mustVerify(t, node)
+}
+
+// minCompressingRounds is the number of rounds from which a segment must have been compressed. A
+// single round can end before that.
+const minCompressingRounds = 10
+
+// keepRunning repeats a subcommand, unless args is empty, until stop is called. Errors are ignored,
+// because the power may fail at any time.
+func keepRunning(node *process.Node, args []string) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for len(args) > 0 && ctx.Err() == nil {
+			_, _ = node.Covey(ctx, "", args...)
+		}
+	})
+	return func() { cancel(); wg.Wait() }
 }
 
 // removedSegments reads from a node's metrics how many segments compaction
@@ -150,7 +180,9 @@ func (l *ledger) load(node *process.Node, seed uint64) (stop func()) {
 	for i := range uint64(2) {
 		wg.Go(func() { l.sender(seed+100+i, node.Addr("lmtp"), "LHLO", users, done) })
 	}
-	wg.Go(func() { l.eater(node.Addr("pop3"), users, done) })
+	// One user's mail usually outlives a round, so that it is compressed before it is deleted.
+	eaten := users[min(seed%4, 1):]
+	wg.Go(func() { l.eater(node.Addr("pop3"), eaten, done) })
 	return func() { close(done); wg.Wait() }
 }
 

@@ -25,7 +25,7 @@ const restoreMemory = 160 << 20
 type RestoreOptions struct {
 	Data     string                // a directory that is missing, empty, or holds an interrupted restore
 	Shards   int                   // 0 for as many as in the backup
-	Limits   LimitsConfig          // only DiskReserve and SegmentSize are used
+	Limits   LimitsConfig          // only DiskReserve, SegmentSize and CompactEvery are used
 	DryRun   bool                  // check the options and change nothing
 	Progress func(backup.Progress) // may be nil
 }
@@ -40,6 +40,8 @@ func Restore(ctx context.Context, src *backup.Reader, o RestoreOptions) (report 
 	cfg := DefaultConfig(o.Data, 0)
 	cfg.Node.Hostname, cfg.Listen, cfg.Logger = "localhost", ListenConfig{}, slog.New(slog.DiscardHandler)
 	cfg.Limits.Memory, cfg.Limits.DiskReserve, cfg.Limits.SegmentSize = restoreMemory, o.Limits.DiskReserve, o.Limits.SegmentSize
+	// The mail is old already, and the disk may have been sized for it in compressed form.
+	cfg.Limits.CompactEvery, cfg.Limits.CompressAfter = o.Limits.CompactEvery, Duration(time.Nanosecond)
 	if cfg.Cluster.Shards = o.Shards; o.Shards == 0 {
 		cfg.Cluster.Shards = src.Shards()
 	}
@@ -110,7 +112,7 @@ func (n *Node) startForRestore(ctx context.Context, secrets []peer.Secret) (err 
 		}
 	}
 	n.background.Go(func() { n.watchDisk(n.work) })
-	return nil
+	return n.startCompactor()
 }
 
 // stopAfterRestore is like shutdown, but keeps the data directory locked.

@@ -50,12 +50,12 @@ func (c *Compactor) failedRecently(s seglog.SegmentInfo, now time.Time) bool {
 
 // queueCompression replaces the list of segments that are due for compression.
 //
-// Segments neither wait nor are followed by a rest if space is short, or if the backlog exceeds the
-// free space. The latter happens when a large import or a new replica fills a disk that was sized
-// for compressed mail.
+// Segments neither wait nor are followed by a rest if space is short, or if the backlog exceeds a
+// quarter of the free space. The latter happens when a large import, a restore or a new replica
+// fills a disk that was sized for compressed mail.
 func (c *Compactor) queueCompression(v survey) {
 	free, _ := c.cfg.Space()
-	c.due, c.hurry = v.compress, v.short || v.backlog > free
+	c.due, c.hurry = v.compress, v.short || v.backlog > free/4
 }
 
 // compressNext compresses the oldest segment that is due, if there is one.

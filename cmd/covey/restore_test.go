@@ -12,9 +12,11 @@ import (
 	core "github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/test/process"
 	"github.com/covey-mail/covey/transfer"
 )
 
@@ -51,6 +53,44 @@ func backedUp(t *testing.T) (data string, from []string) {
 		t.Fatal(r.err)
 	}
 	return data, []string{"restore", "--from", dest, "--key-file", key}
+}
+
+// A disk that was sized for compressed mail must be enough to restore that mail.
+func TestRestoreCompressesAsItGoes(t *testing.T) {
+	t.Parallel()
+	running, from := backedUp(t)
+	client := admin.NewClient(running)
+	defer client.Close()
+	mail := transfer.NewClient(client.Transfer)
+	up, err := mail.Upload(t.Context(), 1, strings.NewReader("Subject: large\r\n\r\n"+strings.Repeat("The same line again.\r\n", 200_000)))
+	if err == nil {
+		_, err = mail.Apply(t.Context(), 1, storage.Append{Account: 1, Mailbox: "INBOX", Time: time.Now(), Date: time.Now(), Summary: up.Summary, Body: up.Body})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	covey(t, "", "backup", "run", "--to", from[2], "--key-file", from[4], "--data", running)
+	data := filepath.Join(t.TempDir(), "new")
+	src, err := (&restoreCmd{From: from[2], repositoryFlags: repositoryFlags{KeyFile: from[4]}, dataFlags: dataFlags{Data: data}}).openRun(t.Context(), stdio{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	waited := false
+	report, err := node.Restore(t.Context(), src, node.RestoreOptions{
+		Data: data, Limits: node.LimitsConfig{DiskReserve: 1 << 20, SegmentSize: 1 << 20, CompactEvery: node.Duration(10 * time.Millisecond)},
+		Progress: func(p backup.Progress) {
+			if p.Bytes > 4<<20 {
+				servertest.WaitFor(t, "a compressed segment", func() bool {
+					_, compressed := process.Segments(data)
+					return compressed > 0
+				})
+				waited = true
+			}
+		},
+	})
+	if err != nil || report.Messages != 3 || !waited {
+		t.Errorf("restored %d messages, error %v; saw compression: %v", report.Messages, err, waited)
+	}
 }
 
 func TestRestoreCluster(t *testing.T) {

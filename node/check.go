@@ -105,6 +105,9 @@ func (n *Node) check(ctx context.Context) admin.CheckResult {
 			c.shard(id, st, n.engine.log)
 		}
 	}
+	if ctx.Err() != nil { // as when the node stops; the caller must not take this for a clean result
+		c.res.Problems = append(c.res.Problems, "the check was interrupted: run it again")
+	}
 	return c.res
 }
 

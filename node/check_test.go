@@ -2,9 +2,11 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -173,5 +175,15 @@ func TestCheckMissesRecords(t *testing.T) {
 	if again, err := Start(t.Context(), cfg); err == nil {
 		t.Error("a node starts without its log")
 		again.Stop()
+	}
+}
+
+func TestInterruptedCheckIsNotClean(t *testing.T) {
+	t.Parallel()
+	n := run(t, config(t.TempDir()))
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if res := n.check(ctx); !slices.Contains(res.Problems, "the check was interrupted: run it again") {
+		t.Errorf("problems: %q", res.Problems)
 	}
 }

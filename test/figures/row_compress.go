@@ -56,7 +56,7 @@ func runCompressIntake(ctx context.Context, l *lab) ([]figure, error) {
 
 // intakeSegment is the segment size of both binaries. It is smaller than the default, so that
 // compression can be observed within seconds.
-const intakeSegment = 16 << 20
+const intakeSegment = 4 << 20
 
 // intakeEnv returns settings that the older binary knows too.
 func intakeEnv() []string {

@@ -79,6 +79,7 @@ func TestCompressOnFullDisk(t *testing.T) {
 		if !errors.Is(err, covey.DiskFull) {
 			t.Fatalf("%d bytes free: %v, want DiskFull", free, err)
 		}
+		disk.SetFree(1 << 20) // for a write to the next segment, which Seal has not preallocated
 		wantUnharmed(t, l, want)
 	}
 }

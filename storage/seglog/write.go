@@ -162,7 +162,7 @@ func (l *Log) reserve(n int64) error {
 		}
 	}
 	if l.active == nil {
-		if err := l.startSegment(n); err != nil {
+		if err := l.startSegment(n, l.cfg.SegmentSize); err != nil {
 			return err
 		}
 	}
@@ -189,6 +189,8 @@ func (l *Log) setSize(s *segment, size int64) {
 // Seal seals the active segment, unless it has no records, and starts the next. It returns the
 // number of the first unsealed segment: everything that was written before the call is durable, and
 // is in segments with lower numbers. The errors are those of Write.
+//
+// The next segment is not preallocated, because the caller is trying to free disk space.
 func (l *Log) Seal() (uint64, error) {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -201,7 +203,7 @@ func (l *Log) Seal() (uint64, error) {
 		}
 	}
 	if l.active == nil {
-		if err := l.startSegment(0); err != nil {
+		if err := l.startSegment(0, 0); err != nil {
 			return 0, err
 		}
 	}
@@ -237,16 +239,16 @@ func (l *Log) seal() error {
 	return nil
 }
 
-// startSegment creates the next segment, with space for at least n bytes. If the disk is full, it
-// changes nothing on disk.
-func (l *Log) startSegment(n int64) error {
+// startSegment creates the next segment, with space for want bytes if possible, and otherwise for n.
+// If the disk is full, it changes nothing on disk.
+func (l *Log) startSegment(n, want int64) error {
 	l.expire()
 	states := l.states()
 	h := header{number: 1, groups: states}
 	if l.newest != nil {
 		h.number, h.prevEnd = l.newest.number+1, l.newest.end
 	}
-	s, err := l.create(&h, l.cfg.SegmentSize)
+	s, err := l.create(&h, want)
 	if durable.IsFull(err) {
 		// Fall back to a small segment, so that messages can still be deleted to free space.
 		s, err = l.create(&h, n)

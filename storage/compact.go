@@ -29,9 +29,10 @@ type Compactor struct {
 
 	turn    chan struct{} // a lock that guards the following; see exclusively
 	ledger  ledger
-	corrupt map[uint64]Usage // segments with corrupt bodies, mapped to their usage when the corruption was found
-	copies  map[uint64]bool  // uncompressed segments that have received copies, which are old mail and need not wait
-	failed  map[uint64]compressFailure
+	corrupt map[uint64]Usage     // segments with corrupt bodies, mapped to their usage when the corruption was found
+	copies  map[uint64]bool      // uncompressed segments that have received copies, which are old mail and need not wait
+	failed  map[uint64]time.Time // when compression last failed, for another reason than disk space
+	noSpace spaceFailure
 	due     []uint64 // segments to compress, oldest first
 	hurry   bool     // see queueCompression
 }
@@ -64,7 +65,7 @@ type CompactorConfig struct {
 	Space func() (free int64, short bool)
 
 	// NeedSpace is called with the number of free bytes that the next pass needs. That number is 0
-	// unless the current pass has disk space for only some of its segments. NeedSpace may be nil.
+	// unless disk space is short and segments remain to be compacted or compressed. NeedSpace may be nil.
 	NeedSpace func(bytes int64)
 
 	// Reclaiming is called at the start of a pass that can free at least half a segment, provided
@@ -131,7 +132,7 @@ func NewCompactor(cfg CompactorConfig) (*Compactor, error) {
 	cfg.Logger = cfg.Logger.With("component", "compactor")
 	return &Compactor{
 		cfg: cfg, metrics: cfg.Metrics, turn: make(chan struct{}, 1),
-		corrupt: map[uint64]Usage{}, copies: map[uint64]bool{}, failed: map[uint64]compressFailure{},
+		corrupt: map[uint64]Usage{}, copies: map[uint64]bool{}, failed: map[uint64]time.Time{},
 	}, nil
 }
 
@@ -237,10 +238,14 @@ func (c *Compactor) compactOnce(ctx context.Context) (int, error) {
 // reclaim compacts as many of the selected segments as it can, and returns how many it removed.
 func (c *Compactor) reclaim(ctx context.Context, v survey) (removed int, err error) {
 	var need int64
+	if v.short {
+		need = v.waiting // compression frees space too, but needs some first
+	}
 	defer func() {
-		if need == 0 || err != nil {
-			c.cfg.NeedSpace(0)
+		if err != nil {
+			need = 0
 		}
+		c.cfg.NeedSpace(need)
 	}()
 	if len(v.compact) == 0 {
 		return 0, nil
@@ -256,7 +261,8 @@ func (c *Compactor) reclaim(ctx context.Context, v survey) (removed int, err err
 		}
 	}
 	v.compact = slices.DeleteFunc(slices.Clone(v.compact), func(s candidate) bool { return s.Needed || s.Held })
-	list, need := c.selectFitting(v)
+	list, rest := c.selectFitting(v)
+	need = max(need, rest)
 	c.cfg.NeedSpace(need)
 	list, err = c.evacuate(ctx, list)
 	if err != nil && !errors.Is(err, covey.DiskFull) {
@@ -264,7 +270,9 @@ func (c *Compactor) reclaim(ctx context.Context, v survey) (removed int, err err
 	}
 	// If the disk filled up, removing the finished segments makes space for the rest.
 	removed, removeErr := c.remove(ctx, list)
-	return removed, errors.Join(err, removeErr)
+	sealed, sealErr := c.sealCopies(v.policy)
+	need = max(need, sealed)
+	return removed, errors.Join(err, removeErr, sealErr)
 }
 
 // lookUp returns the current state of those of the segments that still exist.

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,14 +16,14 @@ const (
 	// then takes an eighth of one core, which is enough for about a terabyte per day.
 	restFactor = 7
 
-	// compressRetryDelay is how long a segment is left alone after its compression failed.
+	// compressRetryDelay is how long to wait after compression has failed.
 	compressRetryDelay = 10 * time.Minute
 )
 
-// A compressFailure records when a segment could not be compressed.
-type compressFailure struct {
-	at   time.Time
-	free int64 // disk space at that time
+// A spaceFailure records when compression ran out of disk space.
+type spaceFailure struct {
+	at    time.Time
+	retry int64 // the free space at which another attempt is worthwhile
 }
 
 // noteUncompressed adds a sealed segment to the survey's backlog, and selects it if it is due.
@@ -32,20 +33,23 @@ func (c *Compactor) noteUncompressed(v *survey, s seglog.SegmentInfo) {
 	}
 	v.backlog += s.Size
 	due := v.manual || v.short || c.hurry || c.copies[s.Number] || v.now.Sub(s.Modified) >= c.cfg.CompressAfter
-	if due && len(v.compress) < maxCandidates && !c.failedRecently(s, v.now) {
+	if due && len(v.compress) < maxCandidates && v.now.Sub(c.failed[s.Number]) >= compressRetryDelay {
 		v.compress = append(v.compress, s.Number)
+		v.waiting = cmp.Or(v.waiting, s.Size)
 	}
 }
 
-// failedRecently reports whether a segment could not be compressed, and neither much time nor much
-// disk space has been gained since.
-func (c *Compactor) failedRecently(s seglog.SegmentInfo, now time.Time) bool {
-	f, ok := c.failed[s.Number]
-	if !ok {
-		return false
+// sealCopies seals the active segment if disk space is short and it has received copies, so that
+// they can be compressed. A full node writes too little to ever fill that segment. It returns the
+// size of the segment that it sealed.
+func (c *Compactor) sealCopies(p policy) (int64, error) {
+	const minSize = 16 << 10 // a smaller segment would be mostly overhead, and be compacted again
+	s := c.cfg.Log.Newest()
+	if !p.short || !p.compression || !c.copies[s.Number] || s.Size < minSize+4*s.Header {
+		return 0, nil
 	}
-	free, _ := c.cfg.Space()
-	return now.Sub(f.at) < compressRetryDelay && free < f.free+s.Size/8
+	_, err := c.cfg.Log.Seal()
+	return s.Size, err
 }
 
 // queueCompression replaces the list of segments that are due for compression.
@@ -56,6 +60,9 @@ func (c *Compactor) failedRecently(s seglog.SegmentInfo, now time.Time) bool {
 func (c *Compactor) queueCompression(v survey) {
 	free, _ := c.cfg.Space()
 	c.due, c.hurry = v.compress, v.short || v.backlog > free/4
+	if v.now.Sub(c.noSpace.at) < compressRetryDelay && free < c.noSpace.retry {
+		c.due = nil // each attempt would fill the disk, and make deletions fail
+	}
 }
 
 // compressNext compresses the oldest segment that is due, if there is one.
@@ -87,10 +94,12 @@ func (c *Compactor) compress(ctx context.Context, number uint64) (bool, error) {
 	switch {
 	case errors.Is(err, covey.NotFound), errors.Is(err, covey.InUse):
 		return false, nil
+	case errors.Is(err, covey.DiskFull):
+		c.due, c.noSpace = nil, spaceFailure{at: c.cfg.Now(), retry: free + s.Size/8}
 	case err != nil && ctx.Err() == nil:
-		c.failed[number] = compressFailure{c.cfg.Now(), free}
-		fallthrough
-	case err != nil:
+		c.failed[number] = c.cfg.Now()
+	}
+	if err != nil {
 		return false, fmt.Errorf("compress segment %d: %w", number, err)
 	}
 	c.forget(number)

@@ -154,14 +154,18 @@ func TestDeadSpaceStaysUnderAFifth(t *testing.T) {
 	}
 }
 
-// With compression off, the copies of a compressed segment would stay larger than the segment.
+// The copies of a compressed segment are larger than the segment. They must be compressed before
+// more are made, and with compression off they must not be made at all.
 func TestFullDiskJudgesPhysicalBytes(t *testing.T) {
-	for _, stillOn := range []bool{false, true} {
+	for _, test := range []struct {
+		stillOn bool
+		tenths  int
+	}{{false, 4}, {true, 4}, {true, 1}} {
 		compression, short := true, false
 		var m *machine
 		var capacity, peak int64
 		m = withCompactor(t, storage.CompactorConfig{
-			CompressAfter: -1, Compression: func() bool { return compression },
+			Compression: func() bool { return compression },
 			Space: func() (int64, bool) {
 				if !short {
 					return 1 << 30, false
@@ -171,17 +175,64 @@ func TestFullDiskJudgesPhysicalBytes(t *testing.T) {
 				return capacity - used, true
 			},
 		})
-		m.deliverText(0, 600)
-		m.passes(1)
-		m.purge(600, func(n int) bool { return n%5 < 2 })
-		before := m.log.Totals().Disk
-		capacity, compression, short = before+m.log.Newest().Spare+(160<<10), stillOn, true
-		m.passes(60)
-		after := m.log.Totals()
-		if stillOn && after.CompressedDisk > before*7/10 || after.Disk > before || peak > capacity {
-			t.Errorf("compression %v: the log went from %d to %+v, with a peak of %d on a disk of %d", stillOn, before, after, peak, capacity)
+		m.deliverText(0, 300)
+		before := m.compact(storage.CompactOptions{}).After
+		m.purge(300, func(n int) bool { return n%10 < test.tenths })
+		// The reserve, which is what a full node has free, is a little larger than a segment.
+		capacity, compression, short = before+(68<<10), test.stillOn, true
+		m.passes(50)
+		newest, after := m.log.Newest(), m.log.Totals().Disk
+		want := before + 4<<10
+		if test.stillOn {
+			want = before - before*int64(test.tenths)/20
 		}
-		m.checkBodies(360)
+		if m.passes(2); after > want || m.log.Newest() != newest {
+			t.Errorf("%+v: the log went from %d to %d bytes, and then from %+v to %+v", test, before, after, newest, m.log.Newest())
+		}
+		if peak > capacity+(64<<10) { // the disk in memory does not refuse to preallocate a segment
+			t.Errorf("%+v: %d bytes were used on a disk of %d", test, peak, capacity)
+		}
+		m.checkBodies(300 - 30*test.tenths)
+	}
+}
+
+// Each attempt to compress without enough space would fill the disk for a moment.
+func TestCompressionBacksOffWithoutSpace(t *testing.T) {
+	free := int64(1 << 10)
+	var need int64
+	m := withCompactor(t, storage.CompactorConfig{
+		Compression: on, Space: func() (int64, bool) { return free, true }, NeedSpace: func(n int64) { need = n },
+	})
+	m.deliverText(0, 100)
+	if err := m.c.Pass(t.Context()); !errors.Is(err, covey.DiskFull) {
+		t.Fatalf("the first pass returned %v", err)
+	}
+	if m.passes(2); need < 60<<10 {
+		t.Errorf("the compactor asks for %d bytes, want a segment", need)
+	}
+	free = 68 << 10
+	if m.passes(20); m.c.Usage().Compressed < 5 || need != 0 {
+		t.Errorf("with more space the usage is %+v, and the compactor asks for %d bytes", m.c.Usage(), need)
+	}
+}
+
+func TestEraseContinuesBelowItsFirstSegment(t *testing.T) {
+	m := withCompactor(t, storage.CompactorConfig{})
+	m.deliverText(0, 50)
+	m.purge(50, func(n int) bool { return n == 49 })
+	ctx, cancel := context.WithCancel(t.Context())
+	opts := storage.CompactOptions{Erase: true}
+	opts.Sealed = func(before uint64) {
+		opts.Before = before
+		cancel()
+	}
+	if _, err := m.c.Compact(ctx, opts); !errors.Is(err, context.Canceled) {
+		t.Fatalf("error %v", err)
+	}
+	m.deliverText(50, 100)
+	m.compact(opts)
+	if first := m.log.Segments()[0].Number; first != opts.Before || m.inLog(marker(49)) {
+		t.Errorf("the log starts at segment %d, want %d without the purged message", first, opts.Before)
 	}
 }
 
@@ -200,6 +251,9 @@ func TestCompactNow(t *testing.T) {
 	}
 	if p := last[storage.StepCompress]; last[storage.StepCompact].Total == 0 || p.Done != p.Total {
 		t.Errorf("progress ended with %+v", last)
+	}
+	if spare := m.log.Newest().Spare; spare > 0 {
+		t.Errorf("%d bytes are preallocated, which a full disk needs for other things", spare)
 	}
 	if again := m.compact(storage.CompactOptions{}); again.Compacted+again.Compressed > 0 {
 		t.Errorf("a second run did %+v", again)

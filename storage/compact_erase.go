@@ -16,17 +16,23 @@ const eraseBatchBytes = 32 << 20
 // erase removes every existing segment that holds more than live bodies. Commands count too, since
 // they contain subjects, addresses and drafts.
 func (r *compactRun) erase(ctx context.Context) error {
-	before, err := r.cfg.Log.Seal()
-	if err != nil {
-		return fmt.Errorf("seal the active segment: %w", err)
-	}
+	before := r.opts.Before
 	var numbers []uint64
-	err = r.exclusively(ctx, func() (err error) {
+	err := r.exclusively(ctx, func() (err error) {
+		// No pass may be running, or it could copy a body that has just been purged past the seal.
+		if before == 0 || before > r.cfg.Log.Newest().Number { // the log may have been replaced
+			if before, err = r.cfg.Log.Seal(); err != nil {
+				return fmt.Errorf("seal the active segment: %w", err)
+			}
+		}
 		numbers, err = r.planErasure(before)
 		return err
 	})
 	if err != nil {
 		return err
+	}
+	if r.opts.Sealed != nil {
+		r.opts.Sealed(before)
 	}
 	total := len(numbers)
 	var left []uint64 // segments that were in use at the first attempt
@@ -96,7 +102,7 @@ func (r *compactRun) eraseBatchSize(numbers []uint64) int {
 }
 
 // notClean returns the segments that hold anything but live bodies. The others are the result of
-// an earlier erasure, and skipping them is what lets an interrupted one resume.
+// an earlier erasure.
 func (r *compactRun) notClean(ctx context.Context, numbers []uint64) ([]uint64, error) {
 	stored := make(map[uint64]int64, len(numbers))
 	for _, number := range numbers {

@@ -16,6 +16,11 @@ type CompactOptions struct {
 	// Erase rewrites every segment that holds anything but live bodies, however little that frees.
 	Erase bool
 
+	// Sealed, if not nil, is called when an erasure has begun, with the number of the first segment
+	// that it leaves alone. To continue that erasure after an interruption, pass the number as Before.
+	Sealed func(before uint64)
+	Before uint64
+
 	// Wait is how long to wait for segments that are held, or that a Raft group still needs. The
 	// default is 10 seconds.
 	Wait time.Duration
@@ -60,7 +65,7 @@ const retryInterval = 200 * time.Millisecond
 
 // Compact seals the active segment, and then compacts and compresses the log without the usual
 // delays. It may run concurrently with all other methods, and background passes continue between
-// its batches. It keeps no state, so after an interruption it is simply called again.
+// its batches. After an interruption it is simply called again.
 //
 // With Erase, if Compact returns no error and no skipped segments, the log no longer contains any
 // body or command of the mail that had been purged before the call. It returns covey.DiskFull

@@ -112,6 +112,7 @@ type survey struct {
 	policy
 	compact  []candidate // best first
 	compress []uint64    // segments that are due, oldest first
+	waiting  int64       // size of the oldest segment that is due, even if there is no space for it
 	backlog  int64       // bytes in all sealed segments that are not compressed
 }
 
@@ -222,13 +223,8 @@ func (c *Compactor) selectFitting(v survey) (fit []candidate, need int64) {
 	spare := c.cfg.Log.Newest().Spare
 	for _, s := range v.compact {
 		want := s.cost()
-		if want > s.Disk && want > spare {
-			// The copies are larger than the segment until they are compressed. Earlier copies
-			// must be compressed first, and there must be space to compress these.
-			if len(v.compress) > 0 {
-				continue
-			}
-			want += s.stored(want)
+		if want > s.Disk && want > spare && v.waiting > 0 {
+			continue // the copies would use more space than they free, and earlier ones still do
 		}
 		if want > free+spare {
 			need = max(need, want+want/8)

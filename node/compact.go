@@ -1,8 +1,13 @@
 package node
 
 import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/bytesize"
+	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/node/internal/compaction"
 )
 
@@ -12,6 +17,7 @@ func (n *Node) compactionTarget() compaction.Local {
 	return compaction.Local{
 		Directory: e.directory, Shards: e.replicas.Copy, CatchUp: e.host.ReadIndex,
 		Compact: e.compactor.Compact, CheckSpace: n.checkEraseSpace, EraseFiles: n.eraseFiles,
+		Installs: e.replicas.Installs, Unfinished: n.loadErasure(), Save: n.saveErasure,
 	}
 }
 
@@ -24,4 +30,30 @@ func (n *Node) checkEraseSpace() error {
 			bytesize.Format(need), bytesize.Format(max(free, 0)))
 	}
 	return err
+}
+
+// erasureName is the file that describes an erasure while it is running.
+const erasureName = "erase.json"
+
+func (n *Node) loadErasure() (e compaction.Erasure) {
+	if err := n.readStateFile(erasureName, &e); err != nil {
+		n.log.Warn("cannot continue the interrupted erasure: run covey compact --erase again", "err", err)
+		return compaction.Erasure{}
+	}
+	return e
+}
+
+func (n *Node) saveErasure(e compaction.Erasure) error {
+	path := n.dataDir.Path(erasureName)
+	if e.Before == 0 {
+		if err := n.sys.FS.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	b, err := json.Marshal(e)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(n.sys.FS, path, b, 0o600)
 }

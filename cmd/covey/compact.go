@@ -80,15 +80,16 @@ func (c *compactCmd) follow(ctx context.Context, io stdio, result admin.Compacti
 }
 
 // updateCompaction updates the jobs that were running. The other nodes keep their outcome, because
-// a node that was skipped may come back and report a job from before the request.
+// a node that was skipped may come back and report a job from before the request. Only a finished
+// erasure can still become incomplete, if a node receives a shard while others are working.
 func updateCompaction(before, latest admin.Compaction) admin.Compaction {
 	nodes := slices.Clone(before.Nodes)
 	for i, old := range nodes {
-		if !isRunning(old) {
-			continue
-		}
 		j := slices.IndexFunc(latest.Nodes, func(n admin.NodeCompaction) bool { return n.Node == old.Node })
 		switch {
+		case old.State == admin.CompactDone && j >= 0 && latest.Nodes[j].Started.Equal(old.Started):
+			nodes[i] = latest.Nodes[j]
+		case !isRunning(old):
 		case j < 0:
 			nodes[i].State, nodes[i].Error = admin.CompactUnreachable, "the node was removed from the cluster"
 		case latest.Nodes[j].State == admin.CompactIdle:
@@ -97,6 +98,12 @@ func updateCompaction(before, latest admin.Compaction) admin.Compaction {
 			nodes[i].State, nodes[i].Error = admin.CompactFailed, "another compaction began before the result was read"
 		default:
 			nodes[i] = latest.Nodes[j]
+		}
+	}
+	erasing := slices.ContainsFunc(before.Nodes, func(n admin.NodeCompaction) bool { return n.Erase })
+	for _, n := range latest.Nodes {
+		if erasing && !slices.ContainsFunc(before.Nodes, func(old admin.NodeCompaction) bool { return old.Node == n.Node }) {
+			nodes = append(nodes, admin.NodeCompaction{Node: n.Node, Hostname: n.Hostname, State: admin.CompactFailed, Error: "the node joined during the erasure"})
 		}
 	}
 	latest.Nodes = nodes

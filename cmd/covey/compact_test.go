@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -59,4 +60,12 @@ func TestCompactNamesWhatItSkipped(t *testing.T) {
 			t.Errorf("%s: error %v, want %q", test.name, err, test.want)
 		}
 	}
+}
+
+func TestErasureNoticesCopiesMadeWhileItRuns(t *testing.T) {
+	done := admin.NodeCompaction{Node: "a", State: admin.CompactDone, Erase: true}
+	copied := admin.NodeCompaction{Node: "a", State: admin.CompactIncomplete, Erase: true, Skipped: []string{"a shard has been copied"}}
+	result := updateCompaction(admin.Compaction{Nodes: []admin.NodeCompaction{done}},
+		admin.Compaction{Nodes: []admin.NodeCompaction{copied, {Node: "b", State: admin.CompactIdle}}})
+	wantText(t, fmt.Sprint((&compactCmd{Erase: true}).outcome(result)), "node a: a shard has been copied", "node b: the node joined")
 }

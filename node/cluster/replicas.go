@@ -37,6 +37,7 @@ type ReplicasConfig struct {
 type Replicas struct {
 	cfg      ReplicasConfig
 	changing sync.Mutex // held while a replica is opened or removed
+	installs atomic.Uint64
 
 	mu  sync.Mutex // held while the map is replaced
 	all atomic.Pointer[map[covey.ShardID]storage.State]
@@ -53,9 +54,13 @@ func (s *Replicas) config(id covey.ShardID) storage.Config {
 	return storage.Config{
 		Shard: id, Path: s.cfg.Folder.ShardPath(id), FS: s.cfg.Folder.FS, VFS: s.cfg.VFS, Log: s.cfg.Log, Logger: s.cfg.Logger, Fits: s.cfg.Fits,
 		CacheBytes: s.cfg.CacheBytes, Mailboxes: s.cfg.Mailboxes,
-		Changed: func(account covey.AccountID, box covey.MailboxID) { s.cfg.Changed(id, account, box) },
+		Changed:  func(account covey.AccountID, box covey.MailboxID) { s.cfg.Changed(id, account, box) },
+		Replaced: func() { s.installs.Add(1) },
 	}
 }
+
+// Installs returns how many snapshots the replicas have installed since the node started.
+func (s *Replicas) Installs() uint64 { return s.installs.Load() }
 
 // Open opens the shards that have records in the log, or all shards if this node is creating the
 // cluster.

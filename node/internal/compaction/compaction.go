@@ -2,7 +2,8 @@
 // progress. The work itself is done by storage.Compactor and by the node's erasure of other files.
 //
 // The nodes work concurrently and independently, so nothing coordinates them or has to survive a
-// failure. A job is kept only in memory: the next one finds what remains to be done in the files.
+// failure. A node continues an erasure after a restart. Any other job is kept only in memory, and
+// the next one finds what remains to be done in the files.
 package compaction
 
 import (
@@ -32,6 +33,18 @@ type Local struct {
 	// purged content from the files other than the log.
 	CheckSpace func() error
 	EraseFiles func(ctx context.Context, progress func(done, total int)) (skipped []string, err error)
+
+	Installs func() uint64 // counts the snapshots that the replicas have installed since the node started
+
+	// Save stores an Erasure durably, and Unfinished is the one that was stored when the node started.
+	Save       func(Erasure) error
+	Unfinished Erasure
+}
+
+// An Erasure is what a node needs to continue a job after a restart. The zero value means none.
+type Erasure struct {
+	Started time.Time `json:"started"`
+	Before  uint64    `json:"before"` // see storage.CompactOptions
 }
 
 // A Config holds the dependencies of a Service. All fields are required.

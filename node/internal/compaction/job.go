@@ -28,10 +28,17 @@ type job struct {
 	cancel context.CancelFunc
 	erase  bool
 	report report
+
+	before   uint64 // set if the job continues an Erasure
+	installs uint64 // Local.Installs when the replicas had caught up; guarded by runner.mu
 }
 
 func newRunner(local Local, log *slog.Logger) *runner {
-	return &runner{local: local, log: log, next: make(chan *job, 1), latest: &job{report: report{Job: admin.NodeCompaction{State: admin.CompactIdle}}}}
+	r := &runner{local: local, log: log, next: make(chan *job, 1), latest: &job{report: report{Job: admin.NodeCompaction{State: admin.CompactIdle}}}}
+	if e := local.Unfinished; e.Before > 0 {
+		r.submit(&job{erase: true, before: e.Before}, e.Started)
+	}
+	return r
 }
 
 // start replaces a running job instead of joining it, because that job may already have passed
@@ -45,8 +52,13 @@ func (r *runner) start(req request) {
 		j.erase = j.erase || old.erase
 		old.cancel()
 	}
+	r.submit(j, time.Now())
+}
+
+// submit makes j the latest job. The caller holds r.mu, unless r is not shared yet.
+func (r *runner) submit(j *job, started time.Time) {
 	j.ctx, j.cancel = context.WithCancel(context.Background())
-	j.report.Job = admin.NodeCompaction{State: admin.CompactRunning, Erase: j.erase, Started: time.Now()}
+	j.report.Job = admin.NodeCompaction{State: admin.CompactRunning, Erase: j.erase, Started: started}
 	r.latest = j
 	select {
 	case <-r.next:
@@ -67,7 +79,13 @@ func (r *runner) stop() {
 func (r *runner) report() report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.latest.report
+	out := r.latest.report
+	// A snapshot has the free pages of its sender's database, which may not have been erased yet.
+	if r.latest.erase && out.Job.State == admin.CompactDone && r.local.Installs() != r.latest.installs {
+		out.Job.State = admin.CompactIncomplete
+		out.Job.Skipped = []string{"a shard has been copied to this node since the erasure began, possibly before its source was erased"}
+	}
+	return out
 }
 
 func (r *runner) run(ctx context.Context) {
@@ -78,11 +96,33 @@ func (r *runner) run(ctx context.Context) {
 		case j := <-r.next:
 			detach := context.AfterFunc(ctx, j.cancel)
 			result, err := r.work(j)
+			if j.erase && ctx.Err() == nil { // otherwise the node is stopping, and continues later
+				r.save(Erasure{})
+			}
 			r.finish(j, result, err)
 			detach()
 			j.cancel()
 		}
 	}
+}
+
+func (r *runner) save(e Erasure) {
+	if err := r.local.Save(e); err != nil {
+		r.log.Warn("cannot save the state of the erasure", "err", err)
+	}
+}
+
+// prepareErasure checks the disk space and waits for the purges. It returns the replicas that are behind.
+func (r *runner) prepareErasure(j *job) (behind []string, err error) {
+	if err := r.local.CheckSpace(); err != nil || j.before > 0 {
+		return nil, err
+	}
+	r.progress(j, "catch up", 0, 0)
+	behind = r.local.awaitPurges(j.ctx, time.Now())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	j.installs = r.local.Installs()
+	return behind, nil
 }
 
 func (r *runner) progress(j *job, step string, done, total int) {
@@ -95,17 +135,22 @@ func (r *runner) progress(j *job, step string, done, total int) {
 func (r *runner) work(j *job) (result report, err error) {
 	out := &result.Job
 	if j.erase {
-		if err := r.local.CheckSpace(); err != nil {
+		if out.Skipped, err = r.prepareErasure(j); err != nil {
 			return result, err
 		}
-		r.progress(j, "catch up", 0, 0)
-		out.Skipped = r.local.awaitPurges(j.ctx, time.Now())
 	}
 	if err := j.ctx.Err(); err != nil {
 		return result, err
 	}
 	log, err := r.local.Compact(j.ctx, storage.CompactOptions{
-		Erase: j.erase, Progress: func(p storage.CompactProgress) { r.progress(j, string(p.Step), p.Done, p.Total) },
+		Erase: j.erase, Before: j.before, Progress: func(p storage.CompactProgress) { r.progress(j, string(p.Step), p.Done, p.Total) },
+		Sealed: func(before uint64) {
+			if len(out.Skipped) == 0 { // otherwise the operator must repeat the erasure anyway
+				r.save(Erasure{Started: j.report.Job.Started, Before: before})
+			} else {
+				r.save(Erasure{})
+			}
+		},
 	})
 	out.BytesBefore, out.BytesAfter, out.Compacted, out.Compressed = log.Before, log.After, log.Compacted, log.Compressed
 	for _, s := range log.Skipped {

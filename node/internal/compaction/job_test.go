@@ -1,6 +1,7 @@
 package compaction
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -18,8 +19,11 @@ import (
 // A testNode has no shards, and a compactor that runs until it is given a result.
 type testNode struct {
 	*runner
-	results chan storage.CompactResult
-	steps   []string
+	results  chan storage.CompactResult
+	steps    []string
+	saved    Erasure
+	before   uint64 // of the latest call of Compact
+	installs uint64
 }
 
 func newTestNode(t *testing.T, local Local) *testNode {
@@ -28,9 +32,17 @@ func newTestNode(t *testing.T, local Local) *testNode {
 	if local.CatchUp == nil {
 		local.CatchUp = func(context.Context, covey.ShardID) error { return nil }
 	}
+	local.Installs = func() uint64 { return n.installs }
+	local.Save = func(e Erasure) error {
+		n.saved = e
+		return nil
+	}
 	local.CheckSpace = func() error { return nil }
 	local.Compact = func(ctx context.Context, o storage.CompactOptions) (storage.CompactResult, error) {
 		n.steps = append(n.steps, map[bool]string{false: "compact", true: "erase"}[o.Erase])
+		if n.before = o.Before; o.Erase {
+			o.Sealed(cmp.Or(o.Before, 42))
+		}
 		select {
 		case r := <-n.results:
 			return r, nil
@@ -90,6 +102,45 @@ func TestJobReportsWhatItSkipped(t *testing.T) {
 		if len(got) != maxSkipped+1 || got[0] != "the directory is behind: no leader" || got[1] != "segment 7: held" || !strings.HasPrefix(got[maxSkipped], "2 more") {
 			t.Errorf("skipped %q", got)
 		}
+	})
+}
+
+func TestErasureContinuesAfterARestart(t *testing.T) {
+	d := directorytest.New(t)
+	var n *testNode
+	synctest.Test(t, func(t *testing.T) {
+		n = newTestNode(t, Local{Directory: d})
+		<-time.After(time.Hour)
+		n.start(request{Erase: true})
+		n.want(t, admin.CompactRunning, "erase")
+	})
+	saved := n.saved
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, Local{Directory: d, Unfinished: saved})
+		if j := n.want(t, admin.CompactRunning, "erase"); n.before != 42 || !j.Erase || !j.Started.Equal(time.Now().Add(time.Hour)) {
+			t.Errorf("job %+v erases below segment %d", j, n.before)
+		}
+		n.start(request{Erase: true}) // a new request covers later purges too
+		if n.want(t, admin.CompactRunning, "erase", "erase"); n.before != 0 {
+			t.Errorf("a new erasure stops at segment %d", n.before)
+		}
+		n.stop()
+		if n.want(t, admin.CompactStopped, "erase", "erase"); n.saved.Before != 0 {
+			t.Errorf("a stopped erasure would be continued: %+v", n.saved)
+		}
+	})
+}
+
+func TestErasureIsIncompleteAfterASnapshot(t *testing.T) {
+	d := directorytest.New(t)
+	synctest.Test(t, func(t *testing.T) {
+		n := newTestNode(t, Local{Directory: d})
+		n.installs++
+		n.start(request{Erase: true})
+		n.results <- storage.CompactResult{}
+		n.want(t, admin.CompactDone, "erase", "files")
+		n.installs++
+		n.want(t, admin.CompactIncomplete, "erase", "files")
 	})
 }
 

@@ -24,7 +24,11 @@ func (v *request) showCompaction() error {
 }
 
 func (v *request) startCompaction() error {
-	c, err := call(v, ops.CompactStart, admin.CompactRequest{Erase: v.field("erase") != ""})
+	req, what := admin.CompactRequest{Erase: v.field("erase") != ""}, "Compaction"
+	if req.Erase {
+		what = "Erasure"
+	}
+	c, err := call(v, ops.CompactStart, req)
 	if err != nil {
 		return err
 	}
@@ -35,14 +39,14 @@ func (v *request) startCompaction() error {
 		}
 	}
 	if len(skipped) > 0 {
-		return v.done("/cluster/compact", "Compaction has started, but not on "+strings.Join(skipped, ", ")+". Run it again when all nodes can be reached.")
+		return v.done("/cluster/compact", what+" was started, but not on "+strings.Join(skipped, ", ")+". Run it again when all nodes can be reached.")
 	}
-	return v.done("/cluster/compact", "Compaction has started. It continues if you close this page.")
+	return v.done("/cluster/compact", what+" was started. The table shows the progress and the result. You can close this page.")
 }
 
 func (v *request) stopCompaction() error {
 	if _, err := call(v, ops.CompactStop, admin.CompactRequest{}); err != nil {
 		return err
 	}
-	return v.done("/cluster/compact", "Compaction is stopping.")
+	return v.done("/cluster/compact", "The nodes were asked to stop. The table shows the result.")
 }

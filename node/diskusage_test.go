@@ -23,7 +23,7 @@ func diskUsageOf(t *testing.T, n *Node) admin.DiskUsage {
 func TestDiskUsageFollowsMail(t *testing.T) {
 	t.Parallel()
 	n := withUsers(t, config(t.TempDir()))
-	if u := diskUsageOf(t, n); u.Mail != 0 || u.Databases == 0 || u.Forecast() != "not enough history yet" {
+	if u := diskUsageOf(t, n); u.Mail != 0 || u.Databases == 0 || u.Forecast() != "needs 3 days of history" {
 		t.Errorf("a new node: %+v", u)
 	}
 	send(t, n, "to be deleted")

@@ -16,21 +16,30 @@ import (
 
 type compactCmd struct {
 	dataFlags
-	Erase  bool   `xor:"mode" help:"Also remove all purged content from the log, the databases and the search indexes. Mail that can still be recovered stays."`
-	Status bool   `xor:"mode" help:"Show the running or the latest compaction of each node."`
-	Stop   bool   `xor:"mode" help:"Stop the running compaction. Interrupting the command does not."`
-	Node   string `help:"Only this node, by its host name or ID (default: all nodes)." placeholder:"NODE"`
+	Erase  bool    `xor:"mode" help:"Also remove all purged content from the log, the databases and the search indexes. Mail that can still be recovered stays. Deliveries and logins can wait while the databases are rewritten."`
+	Status bool    `xor:"mode" help:"Show the running or the latest compaction of each node."`
+	Stop   bool    `xor:"mode" help:"Stop the running compaction. Interrupting the command does not."`
+	Node   *string `help:"Only this node, by its host name or ID (default: all nodes)." placeholder:"NODE"`
 }
 
 // Run starts a job on each node and waits for all of them, or shows or stops the jobs.
 func (c *compactCmd) Run(ctx context.Context, io stdio) error {
+	req := admin.CompactRequest{Erase: c.Erase}
+	if c.Node != nil {
+		if req.Node = *c.Node; req.Node == "" { // probably an unset variable in a script
+			return usageError("--node needs a host name or ID; omit it to select all nodes")
+		}
+	}
 	op := ops.CompactStart
 	if c.Status {
 		op = ops.CompactStatus
 	} else if c.Stop {
 		op = ops.CompactStop
 	}
-	result, err := call(ctx, c.dataFlags, op, admin.CompactRequest{Node: c.Node, Erase: c.Erase})
+	result, err := call(ctx, c.dataFlags, op, req)
+	if err == nil && c.Stop && !slices.ContainsFunc(result.Nodes, isRunning) {
+		io.warn("found no running job to stop")
+	}
 	if err == nil && !c.Status {
 		result, err = c.follow(ctx, io, result)
 	}
@@ -54,7 +63,7 @@ func isRunning(n admin.NodeCompaction) bool { return n.State == admin.CompactRun
 func (c *compactCmd) follow(ctx context.Context, io stdio, result admin.Compaction) (admin.Compaction, error) {
 	const pollInterval, logInterval = 200 * time.Millisecond, 10 * time.Second
 	req := admin.CompactRequest{}
-	if c.Node != "" {
+	if c.Node != nil {
 		req.Node = result.Nodes[0].Node // an ID needs no lookup
 	}
 	terminal, shownAt := isTerminal(io.err), time.Now()
@@ -110,55 +119,57 @@ func updateCompaction(before, latest admin.Compaction) admin.Compaction {
 	return latest
 }
 
-func compactStep(n admin.NodeCompaction) string {
-	if n.Total == 0 {
-		return cmp.Or(n.Step, "starting")
-	}
-	return fmt.Sprintf("%s %d/%d", n.Step, n.Done, n.Total)
-}
-
 func compactProgress(result admin.Compaction) string {
 	var parts []string
 	for _, n := range result.Nodes {
 		if isRunning(n) {
-			parts = append(parts, cmp.Or(n.Hostname, n.Node)+": "+compactStep(n))
+			parts = append(parts, cmp.Or(n.Hostname, n.Node)+" "+n.Summary())
 		}
 	}
 	return strings.Join(parts, ", ")
 }
 
 func (c *compactCmd) print(io stdio, result admin.Compaction) error {
+	heading := "node hostname state log_before log_after compacted compressed"
+	withTimes := c.Status || c.Erase // the output of an erasure is kept as its record
+	if withTimes {
+		heading += " started finished"
+	}
 	var rows [][]string
 	erased := false
 	for _, n := range result.Nodes {
-		row := []string{n.Node, orDash(n.Hostname), string(n.State), "-", "-", "-", "-"}
-		switch n.State {
-		case admin.CompactRunning:
-			row[2] += ": " + compactStep(n)
-		case admin.CompactDone, admin.CompactIncomplete:
-			copy(row[3:], []string{formatSize(n.BytesBefore), formatSize(n.BytesAfter), fmt.Sprint(n.Compacted), fmt.Sprint(n.Compressed)})
+		row := []string{n.Node, orDash(n.Hostname), n.Summary(), "-", "-", "-", "-"}
+		if n.State == admin.CompactDone || n.State == admin.CompactIncomplete {
+			copy(row[3:], []string{formatSize(n.BytesBefore), formatSize(n.BytesAfter), plural(n.Compacted, "segment"), plural(n.Compressed, "segment")})
 			erased = erased || n.Erase
 		}
-		if n.Erase {
-			row[2] += " (erase)"
+		if withTimes {
+			row = append(row, deletedTime(n.Started), deletedTime(n.Finished))
 		}
 		rows = append(rows, row)
 	}
-	if err := io.table("node hostname state log_before log_after compacted compressed", rows); err != nil {
+	if err := io.table(heading, rows); err != nil {
 		return err
+	}
+	if result.CompressionOff {
+		fmt.Fprintln(io.out, c.advice("Compression is off, so rewritten mail is stored uncompressed. To turn it on, run `covey cluster set --compression on`."))
 	}
 	if c.Status {
 		for _, line := range compactProblems(result) {
 			fmt.Fprintln(io.out, oneLine(line))
 		}
 	}
-	if r := result.Recoverable; r != (admin.DeletedTotal{}) {
-		fmt.Fprintf(io.out, "Left alone: %s (%s) and %s that can still be recovered. %s\n", plural(r.Messages, "deleted message"), formatSize(r.Bytes),
-			plural(r.Folders, "folder"), c.advice("See `covey deleted list`, and purge them with `covey deleted purge ADDRESS`."))
+	leftAlone := func(what, advice string) {
+		fmt.Fprintf(io.out, "Left alone, and still recoverable when the job ended: %s. %s\n", what, c.advice(advice))
 	}
-	if result.RemovedAccounts > 0 {
-		fmt.Fprintf(io.out, "Left alone: %s that can still be recovered. %s\n", plural(result.RemovedAccounts, "removed account"),
-			c.advice("See `covey user list --removed`, and purge them with `covey user remove --purge ADDRESS`."))
+	const purgeDeleted = "See `covey deleted list`, and purge with `covey deleted purge ADDRESS`."
+	if r := result.Recoverable; r.Messages > 0 {
+		leftAlone(deletedText(r), purgeDeleted)
+	} else if r.Folders > 0 {
+		leftAlone(plural(r.Folders, "folder"), purgeDeleted)
+	}
+	if n := result.RemovedAccounts; n > 0 {
+		leftAlone(plural(n, "removed account"), "See `covey user list --removed`, and purge with `covey user remove --purge ADDRESS`.")
 	}
 	if erased {
 		fmt.Fprintln(io.out, "Mail logs, backups and freed disk blocks are not erased.")

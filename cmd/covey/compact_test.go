@@ -25,10 +25,26 @@ func TestCompact(t *testing.T) {
 	prints("user add " + alice + " --hash {PLAIN}secret")
 	prints("user remove " + alice)
 	prints("compact --status", "idle")
-	prints("compact", "LOG_BEFORE", "done", "1 removed account", "covey user remove --purge")
+	warns := func(args string, code int, want string) {
+		t.Helper()
+		if r := covey(t, "", append(strings.Fields(args), "--data", dir)...); r.code != code || !strings.Contains(r.err, want) {
+			t.Errorf("covey %s: status %d with %q, want %d with %q", args, r.code, r.err, code, want)
+		}
+	}
+	warns("deleted purge "+alice, 0, "covey user remove --purge id:")
+	warns("compact --stop", 0, "no running job")
+	warns("compact --node=", 2, "--node needs")
+	prints("compact", "LOG_BEFORE", "done", " segment", "when the job ended: 1 removed account", "covey user remove --purge")
 	prints("user remove --purge " + alice)
 	prints("compact --erase --node mail", "done (erase)", "backups")
-	prints("compact --stop", "done (erase)")
+	warns("compact --stop", 0, "no running job")
+	prints("compact --status", "done (erase)")
+	job := decoded[admin.Compaction](t, "", "compact", "--status", "--data", dir)
+	if job.CompressionOff {
+		t.Error("compression is reported as off in a new cluster")
+	}
+	prints("cluster set --compression off")
+	prints("compact --status", localTime(job.Nodes[0].Started)+"  "+localTime(job.Nodes[0].Finished), "Compression is off")
 	if c := decoded[admin.Compaction](t, "", "compact", "--data", dir); len(c.Nodes) != 1 || c.Nodes[0].State != admin.CompactDone || c.Nodes[0].BytesAfter == 0 || c.RemovedAccounts != 0 {
 		t.Errorf("with --json: %+v", c)
 	}

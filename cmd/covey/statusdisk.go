@@ -28,6 +28,6 @@ func printDiskUsage(io stdio, peers []admin.Peer) error {
 	if !known {
 		return nil
 	}
-	fmt.Fprintln(io.out, "\nMAIL includes RETAINED (deleted mail that can be recovered), and takes ON_DISK after compression.")
+	fmt.Fprintln(io.out, "\nMAIL includes RETAINED (deleted mail that can be recovered). ON_DISK can exceed MAIL until new mail is compressed, by default after a day.")
 	return io.table("mail retained on_disk dead databases growth forecast name", rows)
 }

@@ -27,6 +27,8 @@ var hints = map[string]string{
 	"restart":      "use systemctl restart covey",
 	"log":          "see journalctl -u covey, or the standard error of covey serve",
 	"logs":         "see journalctl -u covey, or the standard error of covey serve",
+	"erase":        "purge the mail, and then run covey compact --erase",
+	"vacuum":       "use covey compact, with --erase to rewrite the databases too",
 	"spam allow":   "use covey junk allow",
 	"spam block":   "use covey junk block",
 	"spam remove":  "use covey junk remove",

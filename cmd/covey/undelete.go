@@ -139,7 +139,7 @@ func deletedTime(t time.Time) string {
 
 type deletedCmd struct {
 	List  deletedListCmd  `cmd:"" help:"List the deleted messages and folders of an account, or the accounts that have any."`
-	Purge deletedPurgeCmd `cmd:"" help:"Permanently delete an account's deleted messages and folders now."`
+	Purge deletedPurgeCmd `cmd:"" help:"Permanently delete an account's deleted messages and folders now. To remove their bytes from the disks too, run covey compact --erase afterwards."`
 }
 
 type deletedListCmd struct {
@@ -197,10 +197,24 @@ func (c *deletedPurgeCmd) Run(ctx context.Context, io stdio) error {
 		}
 	}
 	total, err := call(ctx, c.dataFlags, ops.DeletedPurge, c.request(c.Address))
+	if err == nil {
+		c.warnIfRemoved(ctx, io)
+	}
 	if err == nil && c.JSON {
 		return io.json(total)
 	}
 	return done(io, c.dataFlags, err, "purged "+deletedText(total)+" of "+c.Address)
+}
+
+// warnIfRemoved explains that the mail which an account had when it was removed is not purged.
+func (c *deletedPurgeCmd) warnIfRemoved(ctx context.Context, io stdio) {
+	found, err := call(ctx, c.dataFlags, ops.FindAccount, admin.Name{Name: c.Address})
+	if err != nil || found.Current != nil {
+		return
+	}
+	for _, a := range found.Removed {
+		io.warn("%s is a removed account, and the rest of its mail is still kept: delete it with `covey user remove --purge id:%d`", a.Address, a.ID)
+	}
 }
 
 // printPages prints the items that next returns, until it returns none.

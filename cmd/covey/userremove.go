@@ -15,7 +15,7 @@ import (
 type userRemoveCmd struct {
 	dataFlags
 	Address     string `arg:"" help:"Account address, or id:N with an ID from covey user list --removed."`
-	Purge       bool   `help:"Delete the mail now, so that it cannot be recovered with covey undelete. Also works for an account that has already been removed."`
+	Purge       bool   `help:"Delete the mail now, so that it cannot be recovered with covey undelete. Also works for an account that has already been removed. To remove the bytes from the disks too, run covey compact --erase afterwards."`
 	WithAliases bool   `help:"Also remove the account from the targets of all aliases, and delete any alias that is left without a target."`
 	Yes         bool   `help:"Do not ask for confirmation. Implied if standard input is not a terminal."`
 }

@@ -46,7 +46,7 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 		store:       batched(func() int64 { return inSeconds(d.Settings().KeepDeleted) }, func(n int64) { batch.KeepDeleted = new(fromSeconds(n)) }),
 	}, {
 		Name: "compression", Label: "Compress stored mail", Group: "Disk space", Type: onOff(), Default: "on", Level: directory.LevelCompression,
-		Help: "Compress the log in the background. Older releases cannot read the result. Turning this off does not decompress anything.",
+		Help: "Compress the log in the background. Older releases cannot read the result. While this is off, compaction and erasure write mail back uncompressed, so an erasure grows the log to its uncompressed size.",
 		store: stored(d.Compression, func(ctx context.Context, on bool) error {
 			if on {
 				return d.EnableCompression(ctx)

@@ -1,11 +1,17 @@
 package admin
 
-import "time"
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/covey-mail/covey/internal/textclean"
+)
 
 // Operations that compact the logs now. Each node runs its own job, which outlives the caller.
 const (
 	CompactStart  = "compact.start"  // CompactRequest → Compaction; restarts the jobs that are running
-	CompactStop   = "compact.stop"   // CompactRequest → Compaction
+	CompactStop   = "compact.stop"   // CompactRequest → Compaction, as it was before the request
 	CompactStatus = "compact.status" // CompactRequest → Compaction
 )
 
@@ -22,6 +28,8 @@ type Compaction struct {
 	// What the finished jobs left alone because it can still be recovered.
 	Recoverable     DeletedTotal `json:"recoverable"`
 	RemovedAccounts int64        `json:"removed_accounts"`
+
+	CompressionOff bool `json:"compression_off,omitempty"` // the cluster's current setting
 }
 
 // A CompactState is the state of a node's job.
@@ -61,4 +69,34 @@ type NodeCompaction struct {
 
 	Skipped []string `json:"skipped,omitempty"` // shards, segments and files, each with the reason
 	Error   string   `json:"error,omitempty"`   // why the job failed or the node is unreachable
+}
+
+// Summary describes the state in words, as in "running: compacting the log (1 of 4 segments)".
+func (n NodeCompaction) Summary() string {
+	switch {
+	case n.State != CompactRunning && n.Erase:
+		return string(n.State) + " (erase)"
+	case n.State != CompactRunning:
+		return string(n.State)
+	}
+	state, step, unit := "running", cmp.Or(n.Step, "starting"), "segment"
+	if n.Erase {
+		state = "erasing"
+	}
+	switch n.Step {
+	case "catch up":
+		step = "waiting for replicas to catch up"
+	case "compact":
+		step = "compacting the log"
+	case "erase":
+		step = "rewriting the log"
+	case "compress":
+		step = "compressing the log"
+	case "erase files":
+		step, unit = "rewriting the databases", "file"
+	}
+	if n.Total > 0 {
+		step += fmt.Sprintf(" (%d of %s)", n.Done, textclean.Plural(n.Total, unit))
+	}
+	return state + ": " + step
 }

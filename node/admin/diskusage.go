@@ -20,7 +20,7 @@ func (u DiskUsage) Forecast() string {
 	const year = 365
 	switch days := u.DaysUntilFull; {
 	case days == nil && u.HistoryDays == 0:
-		return "not enough history yet"
+		return "needs 3 days of history"
 	case days == nil:
 		return "not growing"
 	case *days == 0:

@@ -142,7 +142,9 @@ func (s *Service) send(ctx context.Context, node string, req request) (admin.Com
 		})
 	}
 	wg.Wait()
-	return combine(reports), nil
+	c := combine(reports)
+	c.CompressionOff = !s.cfg.Directory.Compression()
+	return c, nil
 }
 
 func (s *Service) call(ctx context.Context, m directory.Node, req request) (report, error) {
@@ -164,7 +166,9 @@ func (s *Service) serve(_ context.Context, req request) (report, error) {
 	case start:
 		s.jobs.start(req)
 	case stop:
+		before := s.jobs.report() // shows the caller whether there was a job to stop
 		s.jobs.stop()
+		return before, nil
 	case show:
 	default:
 		return report{}, covey.Errorf(covey.Invalid, "unknown compaction request %.20q", req.Action)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -153,9 +154,7 @@ func (r *runner) work(j *job) (result report, err error) {
 		},
 	})
 	out.BytesBefore, out.BytesAfter, out.Compacted, out.Compressed = log.Before, log.After, log.Compacted, log.Compressed
-	for _, s := range log.Skipped {
-		out.Skipped = append(out.Skipped, fmt.Sprintf("segment %d: %s", s.Number, s.Reason))
-	}
+	out.Skipped = append(out.Skipped, r.groupSkipped(log.Skipped)...)
 	if err != nil {
 		return result, err
 	}
@@ -170,8 +169,36 @@ func (r *runner) work(j *job) (result report, err error) {
 	return result, err
 }
 
-// maxSkipped limits the size of a report. The node's log has every item.
-const maxSkipped = 100
+// These limit the size of a report. The node's log has every item.
+const (
+	maxSkipped       = 100
+	maxNamedSegments = 20 // per reason
+)
+
+// groupSkipped returns one item for each reason, and logs the segments that it does not name.
+func (r *runner) groupSkipped(segments []storage.SkippedSegment) (items []string) {
+	var reasons []string
+	numbers := make(map[string][]string)
+	for _, s := range segments {
+		if n := len(numbers[s.Reason]); n == 0 {
+			reasons = append(reasons, s.Reason)
+		} else if n >= maxNamedSegments {
+			r.log.Warn("compaction skipped an item", "item", fmt.Sprintf("segment %d: %s", s.Number, s.Reason))
+		}
+		numbers[s.Reason] = append(numbers[s.Reason], fmt.Sprint(s.Number))
+	}
+	for _, reason := range reasons {
+		list := numbers[reason]
+		name := "segments " + strings.Join(list[:min(len(list), maxNamedSegments)], ", ")
+		if len(list) == 1 {
+			name = "segment " + list[0]
+		} else if more := len(list) - maxNamedSegments; more > 0 {
+			name += fmt.Sprintf(" and %d more", more)
+		}
+		items = append(items, name+": "+reason)
+	}
+	return items
+}
 
 func (r *runner) finish(j *job, result report, err error) {
 	out := &result.Job

@@ -3,6 +3,7 @@ package compaction
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -97,7 +98,11 @@ func TestJobReportsWhatItSkipped(t *testing.T) {
 		n.start(request{Erase: true})
 		<-time.After(catchUpTimeout / 2)
 		n.want(t, admin.CompactRunning)
-		n.results <- storage.CompactResult{Skipped: slices.Repeat([]storage.SkippedSegment{{Number: 7, Reason: "held"}}, maxSkipped+1)}
+		skipped := []storage.SkippedSegment{{Number: 7, Reason: "held"}}
+		for i := range maxSkipped {
+			skipped = append(skipped, storage.SkippedSegment{Number: 8, Reason: fmt.Sprint("reason ", i)})
+		}
+		n.results <- storage.CompactResult{Skipped: skipped}
 		got := n.want(t, admin.CompactIncomplete, "erase", "files").Skipped
 		if len(got) != maxSkipped+1 || got[0] != "the directory is behind: no leader" || got[1] != "segment 7: held" || !strings.HasPrefix(got[maxSkipped], "2 more") {
 			t.Errorf("skipped %q", got)
@@ -153,5 +158,20 @@ func TestRecoverableMailIsCountedOncePerShard(t *testing.T) {
 	})
 	if got.Recoverable != (admin.DeletedTotal{Messages: 3, Bytes: 30}) || got.RemovedAccounts != 4 {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestSkippedSegmentsAreGroupedByReason(t *testing.T) {
+	skipped := []storage.SkippedSegment{{Number: 27, Reason: "held"}, {Number: 28, Reason: "corrupt"}, {Number: 31, Reason: "held"}}
+	for i := range uint64(maxNamedSegments + 2) {
+		skipped = append(skipped, storage.SkippedSegment{Number: 100 + i, Reason: "no space"})
+	}
+	var log strings.Builder
+	got := newRunner(Local{}, slog.New(slog.NewTextHandler(&log, nil))).groupSkipped(skipped)
+	if len(got) != 3 || got[0] != "segments 27, 31: held" || got[1] != "segment 28: corrupt" || !strings.HasSuffix(got[2], "118, 119 and 2 more: no space") {
+		t.Errorf("got %q", got)
+	}
+	if strings.Count(log.String(), "\n") != 2 || !strings.Contains(log.String(), "segment 120: no space") {
+		t.Errorf("logged %q", &log)
 	}
 }

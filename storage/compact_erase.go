@@ -84,7 +84,11 @@ func (r *compactRun) planErasure(before uint64) ([]uint64, error) {
 	}
 	free, _ := r.cfg.Space()
 	if need -= r.cfg.Log.Newest().Spare; need > free-free/16 {
-		return nil, covey.Errorf(covey.DiskFull, "erasing the log needs %d MiB of free disk space, but only %d MiB are free", (need+need/15)>>20+1, free>>20)
+		cause := ""
+		if !compression && growth > 0 {
+			cause = "; compression is off, so the mail would be written back uncompressed"
+		}
+		return nil, covey.Errorf(covey.DiskFull, "erasing the log needs %d MiB of free disk space, but only %d MiB are free%s", (need+need/15)>>20+1, free>>20, cause)
 	}
 	return numbers, nil
 }

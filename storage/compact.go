@@ -29,7 +29,7 @@ type Compactor struct {
 
 	turn    chan struct{} // a lock that guards the following; see exclusively
 	ledger  ledger
-	corrupt map[uint64]Usage     // segments with corrupt bodies, mapped to their usage when the corruption was found
+	corrupt map[uint64]corruption
 	copies  map[uint64]bool      // uncompressed segments that have received copies, which are old mail and need not wait
 	failed  map[uint64]time.Time // when compression last failed, for another reason than disk space
 	noSpace spaceFailure
@@ -132,7 +132,7 @@ func NewCompactor(cfg CompactorConfig) (*Compactor, error) {
 	cfg.Logger = cfg.Logger.With("component", "compactor")
 	return &Compactor{
 		cfg: cfg, metrics: cfg.Metrics, turn: make(chan struct{}, 1),
-		corrupt: map[uint64]Usage{}, copies: map[uint64]bool{}, failed: map[uint64]time.Time{},
+		corrupt: map[uint64]corruption{}, copies: map[uint64]bool{}, failed: map[uint64]time.Time{},
 	}, nil
 }
 
@@ -250,6 +250,10 @@ func (c *Compactor) reclaim(ctx context.Context, v survey) (removed int, err err
 	if len(v.compact) == 0 {
 		return 0, nil
 	}
+	if v.short {
+		// Otherwise the reserve could be allocated again, from the space that this pass counts on.
+		c.cfg.NeedSpace(c.cfg.PassBytes + v.compact[0].Size)
+	}
 	c.announce(v)
 	if groups := c.groupsToCheckpoint(v.compact); len(groups) > 0 {
 		if err := c.checkpoint(ctx, groups); err != nil {
@@ -263,7 +267,6 @@ func (c *Compactor) reclaim(ctx context.Context, v survey) (removed int, err err
 	v.compact = slices.DeleteFunc(slices.Clone(v.compact), func(s candidate) bool { return s.Needed || s.Held })
 	list, rest := c.selectFitting(v)
 	need = max(need, rest)
-	c.cfg.NeedSpace(need)
 	list, err = c.evacuate(ctx, list)
 	if err != nil && !errors.Is(err, covey.DiskFull) {
 		return 0, err
@@ -376,6 +379,7 @@ func (c *Compactor) remove(ctx context.Context, list []candidate) (removed int, 
 		}
 		removed++
 		c.forget(s.Number)
+		delete(c.corrupt, s.Number)
 		c.metrics.Removed.Inc()
 		c.cfg.Logger.Info("removed log segment", "segment", s.Number, "bytes", s.Disk, "moved", s.live.Bytes)
 	}
@@ -389,11 +393,8 @@ func (c *Compactor) dead(list []candidate) ([]candidate, error) {
 	}
 	return slices.DeleteFunc(list, func(s candidate) bool {
 		left := c.ledger.live[s.Number]
-		if _, found := c.corrupt[s.Number]; found {
-			c.corrupt[s.Number] = left
-		}
-		if left == (Usage{}) {
-			delete(c.corrupt, s.Number)
+		if found, ok := c.corrupt[s.Number]; ok {
+			c.corrupt[s.Number] = corruption{found.at, left}
 		}
 		return left != Usage{}
 	}), nil

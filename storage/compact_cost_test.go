@@ -312,6 +312,54 @@ func TestEraseNamesWhatItSkips(t *testing.T) {
 	}
 }
 
+// The intact parts of a repaired body stay where they are, so the segment's usage need not change
+// after the compactor has noted the corruption.
+func TestEraseAfterARepair(t *testing.T) {
+	now := time.Now()
+	m := withCompactor(t, storage.CompactorConfig{Now: func() time.Time { return now }})
+	m.deliverText(0, 10)
+	m.purge(10, func(n int) bool { return n == 0 })
+	extents, err := m.states[1].Body(5)
+	if err != nil {
+		t.Fatal(err)
+	}
+	erase := storage.CompactOptions{Erase: true, Wait: time.Nanosecond}
+	for _, skipped := range []int{1, 0} {
+		m.disk.Flip("/log/0000000000000001.log", int64(extents[0].Offset), 1) // the second time repairs it
+		if r := m.compact(erase); len(r.Skipped) != skipped {
+			t.Errorf("skipped %+v, want %d segments", r.Skipped, skipped)
+		}
+		now = now.Add(3 * time.Second)
+	}
+	m.checkBodies(9)
+}
+
+// An erasure is the operator's way to replace a file that is down to one copy of its block table.
+func TestEraseRewritesASegmentWithACorruptTable(t *testing.T) {
+	m := withCompactor(t, storage.CompactorConfig{Compression: on})
+	m.deliverText(0, 10)
+	erase := storage.CompactOptions{Erase: true}
+	m.compact(erase)
+	m.disk.Flip(fmt.Sprintf("/log/%016x.log", m.log.Segments()[0].Number), 50, 1)
+	m.compact(erase)
+	if errs := seglog.Check(seglog.Config{Dir: "/log", FS: m.disk}); errs != nil {
+		t.Error(errs)
+	}
+	m.checkBodies(10)
+}
+
+// While a pass is copying, the disk watcher must not turn the free space back into the reserve.
+func TestFullDiskKeepsItsSpaceDuringAPass(t *testing.T) {
+	var needs []int64
+	m := withCompactor(t, storage.CompactorConfig{
+		Space: func() (int64, bool) { return 1 << 20, true }, NeedSpace: func(n int64) { needs = append(needs, n) },
+	})
+	m.deliverAndDelete(3)
+	if m.passes(1); len(needs) != 2 || needs[0] < 280_000 || needs[1] != 0 {
+		t.Errorf("the compactor asked for %d bytes, want space for all copies and then none", needs)
+	}
+}
+
 // With compression off, erasing would leave the log at its uncompressed size.
 func TestEraseChecksSpaceFirst(t *testing.T) {
 	compression := true

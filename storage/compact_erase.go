@@ -142,7 +142,8 @@ func (r *compactRun) eraseSegments(ctx context.Context, numbers []uint64) ([]can
 		return nil, err
 	}
 	v := survey{policy: r.policy()}
-	v.compact = slices.DeleteFunc(list, func(s candidate) bool { return s.Held || r.knownCorrupt(s) })
+	v.manual = true
+	v.compact = slices.DeleteFunc(list, func(s candidate) bool { return s.Held || r.awaitsRepair(s, v.policy) })
 	if err := r.batch(ctx, v); err != nil {
 		return nil, err
 	}

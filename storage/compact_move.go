@@ -117,7 +117,7 @@ func (c *Compactor) moveIndividually(id covey.ShardID, segment uint64, list []Re
 	if len(list) == 1 {
 		r := list[0]
 		c.cfg.Logger.Error("corrupt message body; keeping its log segment", "shard", uint32(id), "body", r.String(), "segment", segment, "error", err)
-		c.corrupt[segment] = Usage{} // Compactor.dead fills in the actual usage
+		c.corrupt[segment] = corruption{at: c.cfg.Now()} // Compactor.dead fills in the usage
 		if r.Body > 0 {
 			c.cfg.Damaged(id, r.Body)
 		}

@@ -30,6 +30,10 @@ const (
 	// freed.
 	minGainDivisor = 32
 
+	// How long background passes and Compact leave a segment alone after finding corruption in it.
+	repairDelay       = 10 * time.Minute
+	manualRepairDelay = 2 * time.Second
+
 	// maxCandidates limits the segments that one survey selects for compaction, and for compression.
 	maxCandidates = 1024
 )
@@ -138,7 +142,7 @@ func (c *Compactor) survey(p policy) (survey, error) {
 		}
 		c.noteUncompressed(&v, info)
 		excess += s.dead - s.Disk/divisor
-		if s.Held || c.knownCorrupt(s) {
+		if s.Held || c.awaitsRepair(s, p) {
 			continue
 		}
 		if s.rank = p.rank(s); always {
@@ -186,11 +190,22 @@ func best(list []candidate) []candidate {
 	return list[:min(len(list), maxCandidates)]
 }
 
-// knownCorrupt reports whether a segment has corrupt bodies and its usage has not changed since
-// they were found. A change in usage may mean that they were repaired, so a retry is worthwhile.
-func (c *Compactor) knownCorrupt(s candidate) bool {
-	previous, found := c.corrupt[s.Number]
-	return found && previous == s.live
+// A corruption records that a corrupt body could not be copied out of a segment.
+type corruption struct {
+	at   time.Time
+	left Usage // what remained in the segment
+}
+
+// awaitsRepair reports whether it is too early to try a corrupt segment again. Without another
+// replica it is never repaired, and each attempt logs an error. A change in usage may mean that it
+// was repaired, but the repair may also have come before the usage was recorded.
+func (c *Compactor) awaitsRepair(s candidate, p policy) bool {
+	delay := repairDelay
+	if p.manual {
+		delay = manualRepairDelay
+	}
+	found, ok := c.corrupt[s.Number]
+	return ok && found.left == s.live && p.now.Sub(found.at) < delay
 }
 
 // publish completes the usage figures and makes them visible to Usage and in the metrics.

@@ -2,15 +2,21 @@ package seglog
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 
 	"github.com/covey-mail/covey"
 )
 
 // PayloadBytes returns the total length of the entries and body copies in a sealed segment, whether
-// or not they are still in use. It reads every record header.
+// or not they are still in use. It reads every record header. It also returns covey.Corrupt for
+// corruption that reads would not notice, in the header or in one copy of the block table.
 func (l *Log) PayloadBytes(ctx context.Context, number uint64) (int64, error) {
 	s, err := l.segment(number)
 	if err != nil {
+		return 0, err
+	}
+	if err := l.checkLayout(s); err != nil {
 		return 0, err
 	}
 	var total int64
@@ -32,6 +38,21 @@ func (l *Log) PayloadBytes(ctx context.Context, number uint64) (int64, error) {
 		offset += r.size()
 	}
 	return 0, ctx.Err()
+}
+
+func (l *Log) checkLayout(s *segment) error {
+	for {
+		f, err := l.open(s)
+		if err == nil {
+			_, err = readHeader(f, s)
+		}
+		if c, ok := f.(*compressedFile); ok && err == nil {
+			err = errors.Join(c.checkCopies()...)
+		}
+		if !errors.Is(err, fs.ErrClosed) { // see open
+			return err
+		}
+	}
 }
 
 // Newest describes the segment with the highest number. The result is zero if there is none.

@@ -122,6 +122,10 @@ func TestErase(t *testing.T) {
 		cfg.Limits.SegmentSize = 1 << 20
 	}})
 	n, owner, leaver, keeper, removed := c.Nodes()[0], Users()[0], Users()[1], Users()[2], Users()[3]
+	c.WaitFor("different leaders for the shards", func() bool { // a later transfer would end an IMAP session
+		shards := n.Status().Shards
+		return shards[len(shards)-1].Leader != shards[len(shards)-2].Leader || c.rebalancingPaused()
+	})
 
 	sendMarked(t, n, owner, live, 1)
 	runIMAP(t, n, owner, append([]string{"SELECT INBOX"}, slices.Repeat([]string{"COPY 1:* INBOX", "NOOP"}, 10)...)...) // enough to be indexed

@@ -114,6 +114,10 @@ func TestRecoverOneOfThree(t *testing.T) {
 	takesLong(t)
 	c := Started(t, 3, Options{Shards: 2})
 	lost, survivor, user := c.nodes[:2], c.nodes[2], Users()[0]
+	// The first two nodes were a pair. Until that has ended, a recovery counts as a takeover.
+	c.WaitFor("the end of the pair", func() bool {
+		return slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.Logged("the pair has ended") })
+	})
 	sendToAll(lost[0], "before")
 	c.awaitAlike(lost[0])
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -45,6 +47,15 @@ func compactDuring(during func(*cluster) error) func(*cluster) error {
 // compact runs covey compact and covey compact --erase. It repeats each until it succeeds, as an
 // operator would.
 func (c *cluster) compact() {
+	// An erasure asks the operator to delete the data that a rejoin has set aside.
+	for _, h := range c.hosts {
+		old, _ := filepath.Glob(filepath.Join(h.data, "before-rejoin-*")) // the pattern is valid
+		for _, dir := range old {
+			if err := os.RemoveAll(dir); err != nil {
+				h.logf("%v", err) // the erasure then fails
+			}
+		}
+	}
 	for _, args := range [][]string{{"compact"}, {"compact", "--erase"}} {
 		err := c.await(context.Background(), memberTimeout, fmt.Sprintf("covey %v", args), func() error {
 			_, err := c.random().operate(args...)

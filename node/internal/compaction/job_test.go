@@ -63,9 +63,10 @@ func newTestNode(t *testing.T, local Local) *testNode {
 func (n *testNode) want(t *testing.T, state admin.CompactState, steps ...string) admin.NodeCompaction {
 	t.Helper()
 	synctest.Wait()
+	got := slices.Clone(n.steps) // before report, whose lock orders this read before the job's next step
 	j := n.report().Job
-	if j.State != state || !slices.Equal(n.steps, steps) {
-		t.Fatalf("job %+v after %q, want %s after %q", j, n.steps, state, steps)
+	if j.State != state || !slices.Equal(got, steps) {
+		t.Fatalf("job %+v after %q, want %s after %q", j, got, state, steps)
 	}
 	return j
 }

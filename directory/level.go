@@ -3,7 +3,7 @@ package directory
 // Level is the highest cluster level (feature level) that this version supports. It is incremented
 // whenever commands or the protocol between nodes change in a way that earlier versions would not
 // understand. A new feature is used only once Service.Level shows that every member supports it.
-const Level = 23
+const Level = 24
 
 // LevelQueues adds the cross-shard queue (storage command version 2) and the calls that query it.
 const LevelQueues = 2
@@ -100,3 +100,7 @@ const LevelStandby = 22
 
 // LevelCompression adds compressed log segments.
 const LevelCompression = 23
+
+// LevelPeople adds invitations, the password policy, lists of everyone in a domain, lists with named
+// senders, and snoozed mail.
+const LevelPeople = 24

@@ -33,8 +33,15 @@ const (
 	// ChunkProposalMemory is the amount of Config.ProposalMemory that one full chunk uses.
 	ChunkProposalMemory = proposalCopies * storage.ChunkSize
 
-	// slotTimeout is how long a sender has to send each chunk before it loses its upload slot.
+	// startTimeout is how long a sender has to send the first minChunkSize bytes before it loses its
+	// upload slot. It is short because a node admits only one slow sender per slot in that time.
+	startTimeout = 30 * time.Millisecond
+
+	// slotTimeout is how long a sender has to send each further chunk.
 	slotTimeout = 300 * time.Millisecond
+
+	// slotWait is how long a large message waits to regain a slot before it continues without one.
+	slotWait = 10 * time.Second
 
 	// stallTimeout is how long a shard has to commit a chunk before the upload loses its slot. This
 	// keeps mail for one slow shard from blocking mail for the others.
@@ -47,6 +54,7 @@ type Admission struct {
 	bytes   int64               // reserved in buffers
 	slot    *memory.Reservation // from Config.UploadTurns
 	timer   *time.Timer         // releases slot; nil if slots are unlimited
+	large   bool                // the message has exceeded minChunkSize
 }
 
 // Admit waits until the node can receive another message. Call it before asking the sender for
@@ -60,10 +68,8 @@ func (s *Service) Admit(ctx context.Context) (*Admission, error) {
 	if err != nil {
 		return nil, notAdmitted(err)
 	}
-	a := &Admission{slot: slot, bytes: uploadBase}
-	if slot != nil {
-		a.timer = time.AfterFunc(slotTimeout, slot.Release)
-	}
+	a := &Admission{bytes: uploadBase}
+	a.holdSlot(slot, startTimeout)
 	if a.buffers, err = s.cfg.UploadMemory.Reserve(ctx, uploadBase); err != nil {
 		a.Release()
 		return nil, notAdmitted(err)
@@ -95,6 +101,27 @@ func (a *Admission) growIfAmple(n int64) bool {
 	}
 	a.bytes += n
 	return true
+}
+
+func (a *Admission) holdSlot(slot *memory.Reservation, d time.Duration) {
+	if a.slot = slot; slot != nil {
+		a.timer = time.AfterFunc(d, slot.Release)
+	}
+}
+
+// markLarge gives a message that has exceeded minChunkSize the time to fill its first chunk. A fast
+// sender can miss startTimeout because it is far away or the node is busy, so a message that has lost
+// its slot waits for another, ahead of new senders. Otherwise overload would admit ever more of them.
+func (a *Admission) markLarge(ctx context.Context, slots *memory.Budget) {
+	if a.large || a.timer == nil {
+		return
+	}
+	a.large = true
+	if a.timer.Stop() {
+		a.timer.Reset(slotTimeout)
+	} else if slot, err := slots.ReserveAhead(ctx, 1, slotWait); err == nil {
+		a.holdSlot(slot, slotTimeout)
+	}
 }
 
 // renewSlot extends the upload's slot by d, unless the slot is already lost.

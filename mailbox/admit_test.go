@@ -131,6 +131,54 @@ func TestSlowSenderLosesItsTurn(t *testing.T) {
 	})
 }
 
+// Slots must not limit the rate of small messages from senders on slow lines.
+func TestManySlowSendersAreAdmitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := mailbox.New(mailbox.Config{UploadTurns: memory.New(20, time.Second)})
+		var senders sync.WaitGroup
+		for range 500 {
+			senders.Go(func() {
+				a, err := s.Admit(t.Context())
+				if err != nil {
+					t.Error(err)
+				}
+				<-time.After(time.Minute)
+				a.Release()
+			})
+		}
+		senders.Wait()
+	})
+}
+
+func TestLargeMessageRegainsASlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slots := memory.New(1, time.Minute)
+		s := mailbox.New(mailbox.Config{Uploads: mailbox.NewSequence(1, 1), UploadTurns: slots})
+		late, err := s.Admit(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		other, err := slots.Reserve(t.Context(), 1) // once the first sender has lost the slot
+		if err != nil {
+			t.Fatal(err)
+		}
+		up := s.NewUpload([]covey.ShardID{1}, nil)
+		up.Use(late)
+		done := make(chan error)
+		go func() { done <- up.ReadFrom(t.Context(), bytes.NewReader(make([]byte, 100<<10))) }()
+		if synctest.Wait(); slots.Stats().Waiting != 1 {
+			t.Error("a large message continues without a slot")
+		}
+		other.Release()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+		if up.Close(); slots.Stats().Used != 0 {
+			t.Error("the slot was not released")
+		}
+	})
+}
+
 // stalledShards never answers for shard 1.
 type stalledShards struct{ mailbox.Shards }
 

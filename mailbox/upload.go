@@ -133,6 +133,9 @@ func (p parserInput) Read(b []byte) (int, error) {
 // growOrFlush frees space in a full buf by growing it or sending it as a chunk. When memory is
 // scarce the chunks are shorter, so an upload that has started never waits for buffers.
 func (u *Upload) growOrFlush() error {
+	if cap(u.buf) >= minChunkSize {
+		u.admission.markLarge(u.ctx, u.s.cfg.UploadTurns)
+	}
 	switch size := cap(u.buf); {
 	case size < minChunkSize:
 		u.resize(min(2*size, minChunkSize))

@@ -273,6 +273,9 @@ func (c SetAccount) apply(s *State) (any, error) {
 	}
 	if disabled && !a.Disabled {
 		s.endSessions(a.ID)
+		if err := s.db.deleteInvitation(a.ID); err != nil {
+			return nil, err
+		}
 	}
 	current.account.Quota, current.account.Disabled = quota, disabled
 	s.publishEntry(c.Address, current.entry())
@@ -325,6 +328,9 @@ func (s *State) replacePassword(a Credentials, hash, verifier string) error {
 	s.viewMu.Unlock()
 	if hash != a.Hash {
 		s.endSessions(a.ID)
+		if err := s.db.deleteInvitation(a.ID); err != nil {
+			return err
+		}
 	}
 	s.updateMeta(func(m *meta) { m.unverified += lacksVerifier(hash, verifier) - lacksVerifier(a.Hash, a.Verifier) })
 	return s.db.exec("UPDATE account SET hash = ?, verifier = ? WHERE id = ?+0", hash, verifier, int64(a.ID))

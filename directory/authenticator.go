@@ -63,7 +63,7 @@ func (s *Service) SetAuthenticator(ctx context.Context, c SetAuthenticator) erro
 
 // authenticators returns an account's authenticators, sorted by kind and name.
 func (db *database) authenticators(id covey.AccountID) (list []Authenticator, err error) {
-	err = db.query("SELECT kind, name, value FROM authenticator WHERE account = ?+0", []any{int64(id)}, func(q *sqlite.Stmt) error {
+	err = db.query("SELECT kind, name, value FROM authenticator WHERE account = ?+0 AND kind <> ?+0", []any{int64(id), int64(invitationKind)}, func(q *sqlite.Stmt) error {
 		a := Authenticator{Kind: AuthenticatorKind(q.ColumnInt64(0)), Name: q.ColumnText(1), Value: make([]byte, q.ColumnLen(2))}
 		q.ColumnBytes(2, a.Value)
 		list = append(list, a)
@@ -168,6 +168,11 @@ func (c SetAuthenticator) apply(s *State) (any, error) {
 	}
 	if c.End {
 		s.endSessions(c.Account)
+	}
+	if c.Kind == accountControl && c.Name == loginBlockName {
+		if err := s.db.deleteInvitation(c.Account); err != nil {
+			return nil, err
+		}
 	}
 	if c.End && (c.Kind == SourceState || c.Kind == IdentityLink || c.Kind == accountControl) {
 		if err := s.nextEpoch(c.Account); err != nil {

@@ -240,7 +240,7 @@ func (db *database) dumpAccounts(first, end covey.AccountID) (list []DumpedAccou
 		return nil, err
 	}
 	err = db.query("SELECT account, kind, name, value FROM authenticator WHERE account >= ?+0 AND account < ?+0 ORDER BY account, kind, name", bounds, func(q *sqlite.Stmt) error {
-		if i, ok := index[q.ColumnInt64(0)]; ok {
+		if i, ok := index[q.ColumnInt64(0)]; ok && q.ColumnInt64(1) != invitationKind {
 			list[i].Authenticators = append(list[i].Authenticators, DumpedAuthenticator{AuthenticatorKind(q.ColumnInt64(1)), q.ColumnText(2), columnBytes(q, 3)})
 		}
 		return nil

@@ -27,6 +27,7 @@ const (
 	version14 = 14 // references to accounts
 	version15 = 15 // controls of accounts
 	version16 = 16 // standbys
+	version17 = 17 // invitations and lists
 
 	newestVersion = byte(len(versionLevels) - 1)
 )
@@ -36,6 +37,7 @@ var versionLevels = [...]uint32{
 	version3: LevelStamps, version4: LevelKeys, version5: LevelTexts, version6: LevelOutside, version7: LevelSettings,
 	version8: LevelReserve, version9: LevelBackup, version10: LevelBackup, version11: LevelInbound, version12: LevelAdmin,
 	version13: LevelTeam, version14: LevelOwners, version15: LevelProtection, version16: LevelStandby,
+	version17: LevelPeople,
 }
 
 // Command types. They are stored in the log, so a combination of version and type is never reassigned.
@@ -105,6 +107,9 @@ const (
 	typeAddTokenBy          = 110
 	typeLoadAdminsBy        = 111
 	typeSetPair             = 120
+	typeAddInvitations      = 130
+	typeAcceptInvitation    = 131
+	typeCancelInvitation    = 132
 )
 
 // A commandFormat is the first two bytes of an encoded command.
@@ -190,6 +195,9 @@ var decoders = map[commandFormat]decoder{
 	{version15, typeSetAuthenticator}:    authenticatorDecoder(version15),
 	{version16, typeAddNode}:             decoderOf(readJoinNode),
 	{version16, typeSetPair}:             decoderOf(readSetPair),
+	{version17, typeAddInvitations}:      decoderOf(readAddInvitations),
+	{version17, typeAcceptInvitation}:    decoderOf(readAcceptInvitation),
+	{version17, typeCancelInvitation}:    decoderOf(readCancelInvitation),
 }
 
 // Encode returns the form in which c is replicated and logged.

@@ -9,7 +9,7 @@ import (
 )
 
 func allSamples() []Command {
-	return slices.Concat(samples(), recoverySamples(), growSamples(), adminSamples(), consoleSamples(), shareSamples(), referenceSamples(), creatorSamples(), standbySamples())
+	return slices.Concat(samples(), recoverySamples(), growSamples(), adminSamples(), consoleSamples(), shareSamples(), referenceSamples(), creatorSamples(), standbySamples(), invitationSamples())
 }
 
 // A command that an older node cannot decode would stop that node's replica.

@@ -40,6 +40,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-reference.golden": referenceSamples(),
 		"commands-standby.golden":   standbySamples(),
 		"commands-creator.golden":   creatorSamples(),
+		"commands-invite.golden":    invitationSamples(),
 		"commands-control.golden":   {SetAuthenticator{Account: 1, Authenticator: Authenticator{accountControl, "n", []byte("v")}}},
 	} {
 		var got strings.Builder

@@ -57,6 +57,9 @@ func (c RenameAccount) apply(s *State) (any, error) {
 		return nil, err
 	}
 	s.endSessions(a.ID)
+	if err := s.db.deleteInvitation(a.ID); err != nil {
+		return nil, err
+	}
 	a.Address = c.To
 	s.publishEntry(c.To, current.entry())
 	if err := s.db.exec("UPDATE account SET domain = ?, local = ? WHERE id = ?+0", s.domains[c.To.Domain].id, c.To.Local, int64(a.ID)); err != nil {

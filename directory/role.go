@@ -77,6 +77,9 @@ func (c SetRole) apply(s *State) (any, error) {
 	if rejection := s.checkGrant(c.Grant); rejection != nil {
 		return rejection, nil
 	}
+	if err := s.db.deleteInvitation(c.Account); err != nil {
+		return nil, err
+	}
 	return nil, s.putAdmins(LoadAdmins{Admins: []Admin{c.Admin}})
 }
 

@@ -167,6 +167,11 @@ func (s *State) setShare(c Share) (any, error) {
 	case len(s.shares.rows) >= maxShares:
 		return covey.Errorf(covey.Limit, "%w", covey.Boundf("the limit of %d shares has been reached", maxShares)), nil
 	}
+	if !exists || !row.Includes(c.Rights) { // the delegate gains access
+		if err := s.db.deleteInvitation(c.Delegate); err != nil {
+			return nil, err
+		}
+	}
 	if !exists || !c.Includes(row.Rights) {
 		row.since = s.Applied() + 1
 	}

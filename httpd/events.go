@@ -39,6 +39,9 @@ var eventTexts = map[event]string{eventChanged: "retry: 1000\ndata: news\n\n", e
 
 // A stream is a server-sent events response.
 type stream struct {
+	unread *unreadFeed // nil unless the client has asked for unread counts
+
+	mu       sync.Mutex // guards the following fields, because the feed writes from its own goroutine
 	w        http.ResponseWriter
 	ctl      *http.ResponseController
 	lastSent time.Time
@@ -55,11 +58,15 @@ func newStream(w http.ResponseWriter) *stream {
 }
 
 // send writes and flushes an event.
-func (s *stream) send(e event) error {
+func (s *stream) send(e event) error { return s.write(eventTexts[e]) }
+
+func (s *stream) write(text string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.lastSent = time.Now()
 	s.err = s.ctl.SetWriteDeadline(s.lastSent.Add(streamWriteTimeout))
 	if s.err == nil {
-		_, s.err = io.WriteString(s.w, eventTexts[e])
+		_, s.err = io.WriteString(s.w, text)
 	}
 	if s.err == nil {
 		s.err = s.ctl.Flush()
@@ -68,6 +75,13 @@ func (s *stream) send(e event) error {
 		s.err = s.ctl.SetWriteDeadline(time.Time{})
 	}
 	return s.err
+}
+
+// state returns how long ago the last event was sent, and whether that failed.
+func (s *stream) state() (idle time.Duration, failed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.lastSent), s.err != nil
 }
 
 // serveEvents streams change notifications to a client. If the shard's leader changes, the stream
@@ -80,7 +94,10 @@ func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out := newStream(w)
+	out.unread = s.newUnreadFeed(r, t.account, out)
+	defer out.unread.close()
 	if _, shared := SharedMailbox(r); !ok || shared && s.streamShared(r, t, out) || !shared && s.streamEvents(r, subscriber{client: s.Client(r), token: t}, out) {
+		out.unread.close()
 		_ = out.send(eventSessionEnded) // an error means that the client has disconnected
 	}
 }
@@ -111,12 +128,15 @@ func (s *Server) streamEvents(r *http.Request, sub subscriber, out *stream) (end
 	for {
 		err := s.subscribe(ctx, sub, func(e event) error {
 			delay = retryDelay
+			if sub.mailbox == 0 {
+				out.unread.sessionValid()
+			}
 			return out.send(e)
 		})
 		switch {
 		case errors.Is(err, ErrNoSession):
 			return true
-		case ctx.Err() != nil, out.err != nil:
+		case ctx.Err() != nil:
 			return false
 		}
 		if !s.waitToRetry(ctx, sub.account, out, err, delay) {
@@ -129,8 +149,12 @@ func (s *Server) streamEvents(r *http.Request, sub subscriber, out *stream) (end
 // waitToRetry waits before the next attempt to subscribe, and reports whether the client is still
 // connected.
 func (s *Server) waitToRetry(ctx context.Context, id covey.AccountID, out *stream, cause error, delay time.Duration) bool {
+	idle, failed := out.state()
+	if failed {
+		return false
+	}
 	s.log.Debug("event stream is resubscribing", "account", id, "err", cause)
-	if time.Since(out.lastSent) >= heartbeatInterval && out.send(fallbackEvent(cause)) != nil {
+	if idle >= heartbeatInterval && out.send(fallbackEvent(cause)) != nil {
 		return false
 	}
 	return ctxtime.Sleep(ctx, delay)

@@ -12,6 +12,7 @@
 // A mailbox that is shared with the user has the same routes below SharedPrefix; see DESIGN.md.
 //
 // GET /events is a stream of server-sent events that tell a client when its mailbox has changed.
+// With the query "unread", it also has the unread counts of the mailboxes that are shared with the user.
 //
 // All routes are protected against cross-site request forgery, and only POST requests have a body.
 // Request headers are limited to 64 KiB, and event streams to 5,000 per node and 20 per account.
@@ -91,6 +92,7 @@ type Server struct {
 
 	streams      streamLimiter
 	relays       relayPool
+	unread       unreadHub
 	recheck      *broadcast      // see Recheck
 	streamCtx    context.Context // canceled first by Shutdown, to end event streams
 	closeStreams context.CancelFunc
@@ -120,6 +122,7 @@ func New(cfg Config) (*Server, error) {
 	s.streamCtx, s.closeStreams = context.WithCancel(s.baseCtx)
 	s.streams.perAccount = make(map[covey.AccountID]int)
 	s.relays = relayPool{ctx: s.streamCtx, nodes: cfg.Nodes, open: make(map[covey.NodeID]*relay)}
+	s.unread = unreadHub{s: s, counters: make(map[covey.AccountID]*unreadCounter)}
 	s.peerTransport, s.checkTransport = s.newPeerTransport(), s.newPeerTransport()
 	s.publicServer = s.newHTTPServer(s.Handler())
 	s.peerServer = s.newHTTPServer(http.HandlerFunc(s.serveForwarded))

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -24,6 +25,8 @@ import (
 //
 //	+7 1 198.51.100.7 <token>   start stream 7; 1 or 0 for TLS, then the client's address or "-"
 //	+8 1 - <token> 42           the same, for the shared mailbox with account ID 42
+//	*9 42                       start stream 9, of the unread count of account 42; since directory.LevelPeople
+//	u9 17                       the count for stream 9
 //	-7                          end stream 7
 //	n7                          an event for stream 7, here eventChanged
 //	o7                          the session has ended; ends the stream
@@ -40,6 +43,7 @@ const (
 	relayIdleTimeout = 3 * heartbeatInterval // a stream without events for this long is resubscribed
 
 	eventNotLeader event = 'e'
+	eventUnread    event = 'u'
 )
 
 // A relayLine is one line of the relay protocol: an event, or the start or end of a stream.
@@ -47,10 +51,12 @@ type relayLine struct {
 	kind       event
 	id         uint64
 	subscriber subscriber // only for relayBegin
+	number     uint64     // the account for relayCount, and the count for eventUnread
 }
 
 const (
 	relayBegin event = '+'
+	relayCount event = '*'
 	relayEnd   event = '-'
 )
 
@@ -70,8 +76,13 @@ func (l relayLine) String() string {
 			text += " " + strconv.FormatUint(uint64(l.subscriber.mailbox), 10)
 		}
 	}
+	if l.hasNumber() {
+		text += " " + strconv.FormatUint(l.number, 10)
+	}
 	return text + "\n"
 }
+
+func (l relayLine) hasNumber() bool { return l.kind == relayCount || l.kind == eventUnread }
 
 func parseRelayLine(s string) (l relayLine, err error) {
 	f := strings.Split(s, " ")
@@ -81,6 +92,12 @@ func parseRelayLine(s string) (l relayLine, err error) {
 	l.kind = event(f[0][0])
 	if l.id, err = strconv.ParseUint(f[0][1:], 10, 64); err != nil {
 		return l, covey.Errorf(covey.Invalid, "invalid stream ID: %w", err)
+	}
+	if l.hasNumber() && len(f) == 2 {
+		if l.number, err = strconv.ParseUint(f[1], 10, 64); err != nil {
+			err = covey.Errorf(covey.Invalid, "invalid number: %w", err)
+		}
+		return l, err
 	}
 	if l.kind != relayBegin {
 		if len(f) != 1 || !strings.ContainsRune("-nboe", rune(l.kind)) {
@@ -165,6 +182,7 @@ type relay struct {
 // err is set and the channel is closed.
 type relayStream struct {
 	events chan event
+	unread atomic.Uint32 // the latest count; eventChanged announces it
 	err    error
 }
 
@@ -269,6 +287,10 @@ func (t *relay) dispatch(l relayLine) {
 	if sub == nil {
 		return // already unsubscribed
 	}
+	if l.kind == eventUnread {
+		sub.unread.Store(uint32(l.number))
+		l.kind = eventChanged
+	}
 	switch l.kind {
 	case eventSessionEnded, eventNotLeader:
 		sub.err = errNotLeader
@@ -294,18 +316,29 @@ func (t *relay) dispatch(l relayLine) {
 
 // watch is like Server.watchLocal, for an account whose shard is led by the other node.
 func (t *relay) watch(ctx context.Context, client subscriber, send func(event) error) error {
-	sub := &relayStream{events: make(chan event, 1)}
+	return t.receive(ctx, relayLine{kind: relayBegin, subscriber: client}, new(relayStream), send)
+}
+
+// count is like Server.countLocal, for an account whose shard is led by the other node.
+func (t *relay) count(ctx context.Context, id covey.AccountID, send func(uint32) error) error {
+	sub := new(relayStream)
+	return t.receive(ctx, relayLine{kind: relayCount, number: uint64(id)}, sub, func(event) error { return send(sub.unread.Load()) })
+}
+
+// receive starts a stream with the given line, and passes on its events until it ends.
+func (t *relay) receive(ctx context.Context, start relayLine, sub *relayStream, send func(event) error) error {
+	sub.events = make(chan event, 1)
 	t.mu.Lock()
 	if t.subs == nil {
 		t.mu.Unlock()
 		return errRelayBroken
 	}
 	t.lastID++
-	id := t.lastID
-	t.subs[id] = sub
+	start.id = t.lastID
+	t.subs[start.id] = sub
 	t.mu.Unlock()
-	defer t.unsubscribe(id)
-	if err := t.out.send(relayLine{relayBegin, id, client}); err != nil {
+	defer t.unsubscribe(start.id)
+	if err := t.out.send(start); err != nil {
 		return errRelayBroken
 	}
 	idle := time.NewTimer(relayIdleTimeout)
@@ -384,7 +417,7 @@ func (b *relayServer) handle(ctx context.Context, l relayLine) bool {
 	if l.kind == relayEnd && b.cancels[l.id] != nil {
 		b.cancels[l.id]()
 	}
-	if l.kind != relayBegin || b.cancels[l.id] != nil {
+	if l.kind != relayBegin && l.kind != relayCount || b.cancels[l.id] != nil {
 		return true
 	}
 	if len(b.cancels) >= maxStreams {
@@ -404,6 +437,10 @@ func (b *relayServer) handle(ctx context.Context, l relayLine) bool {
 
 // watch sends an account's events, and returns the final event for the stream.
 func (b *relayServer) watch(ctx context.Context, l relayLine) event {
+	if l.kind == relayCount {
+		b.count(ctx, l)
+		return eventNotLeader
+	}
 	a, err := b.s.watchedAccount(ctx, &l.subscriber)
 	if err != nil {
 		return eventNotLeader // this node's directory may be behind, so the subscribing node decides
@@ -413,4 +450,13 @@ func (b *relayServer) watch(ctx context.Context, l relayLine) event {
 		return eventSessionEnded
 	}
 	return eventNotLeader
+}
+
+// count sends an account's unread counts for as long as it can. The other node has checked access.
+func (b *relayServer) count(ctx context.Context, l relayLine) {
+	a, err := b.s.cfg.Directory.ByID(ctx, covey.AccountID(l.number))
+	if err == nil {
+		err = b.s.countLocal(ctx, a, func(n uint32) error { return b.out.send(relayLine{kind: eventUnread, id: l.id, number: uint64(n)}) })
+	}
+	b.s.log.Debug("stopped relaying an unread count", "account", l.number, "err", err)
 }

@@ -12,14 +12,15 @@ import (
 func TestRelayLine(t *testing.T) {
 	who := subscriber{Client{netip.MustParseAddr("2001:db8::7"), true}, newToken(42), 1<<64 - 1}
 	for _, l := range []relayLine{
-		{kind: eventChanged, id: 1}, {kind: relayEnd, id: 1<<64 - 1}, {relayBegin, 7, who}, {relayBegin, 8, subscriber{token: who.token}},
+		{kind: eventChanged, id: 1}, {kind: relayEnd, id: 1<<64 - 1}, {relayBegin, 7, who, 0}, {relayBegin, 8, subscriber{token: who.token}, 0},
+		{kind: relayCount, id: 9, number: 42}, {kind: eventUnread, id: 9},
 	} {
 		text, ended := strings.CutSuffix(l.String(), "\n")
 		if got, err := parseRelayLine(text); got != l || err != nil || !ended || len(text) >= maxRelayLine {
 			t.Errorf("%q came back as %+v, error %v", text, got, err)
 		}
 	}
-	for _, bad := range []string{"", "n", "x1", "n-1", "n1 2", "+1", "+1 1 - x", "+1 1 y " + who.token.String()} {
+	for _, bad := range []string{"", "n", "x1", "n-1", "n1 2", "*1", "u1 x", "u1 2 3", "+1", "+1 1 - x", "+1 1 y " + who.token.String()} {
 		if got, err := parseRelayLine(bad); !errors.Is(err, covey.Invalid) {
 			t.Errorf("%q: %+v, error %v", bad, got, err)
 		}
@@ -28,7 +29,8 @@ func TestRelayLine(t *testing.T) {
 
 func FuzzRelayLine(f *testing.F) {
 	f.Add("n7")
-	f.Add(strings.TrimSpace(relayLine{relayBegin, 7, subscriber{token: newToken(42)}}.String()))
+	f.Add("u9 17")
+	f.Add(strings.TrimSpace(relayLine{relayBegin, 7, subscriber{token: newToken(42)}, 0}.String()))
 	f.Fuzz(func(t *testing.T, s string) {
 		l, err := parseRelayLine(s)
 		if err != nil {

@@ -121,6 +121,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.requests.Lock()
 	s.stopped = true
 	s.requests.Unlock()
+	s.unread.running.Wait()
 	s.relays.wait()
 	s.peerTransport.CloseIdleConnections()
 	s.checkTransport.CloseIdleConnections()

@@ -24,14 +24,18 @@ func (s *Server) streamShared(r *http.Request, t token, out *stream) (ended bool
 	defer own.Wait()
 	defer cancel(nil)
 	sub := subscriber{client: s.Client(r), token: t}
-	own.Go(func() { cancel(s.awaitEnd(ctx, sub)) })
+	own.Go(func() { cancel(s.awaitEnd(ctx, sub, out.unread)) })
 	return s.streamEvents(r.WithContext(ctx), subscriber{sub.client, t, a.ID}, out) || errors.Is(context.Cause(ctx), ErrNoSession)
 }
 
 // awaitEnd returns ErrNoSession when a session ends, or the error of ctx.
-func (s *Server) awaitEnd(ctx context.Context, sub subscriber) error {
+func (s *Server) awaitEnd(ctx context.Context, sub subscriber, feed *unreadFeed) error {
+	valid := func(event) error {
+		feed.sessionValid()
+		return nil
+	}
 	for delay := retryDelay; ; delay = min(2*delay, maxRetryDelay) {
-		if err := s.subscribe(ctx, sub, func(event) error { return nil }); errors.Is(err, ErrNoSession) {
+		if err := s.subscribe(ctx, sub, valid); errors.Is(err, ErrNoSession) {
 			return err
 		}
 		if !ctxtime.Sleep(ctx, delay) {

@@ -78,7 +78,7 @@ func TestRelayIsFull(t *testing.T) {
 	busy.Go(func() {
 		_, err := io.WriteString(here, "GET "+relayPath+" HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: "+relayProtocol+"\r\n\r\n")
 		for n := uint64(1); n <= maxStreams+1 && err == nil; n++ {
-			_, err = io.WriteString(here, relayLine{relayBegin, n, subscriber{client: s.browser, token: s.token}}.String())
+			_, err = io.WriteString(here, relayLine{relayBegin, n, subscriber{client: s.browser, token: s.token}, 0}.String())
 		}
 		if err != nil {
 			t.Error(err)

@@ -52,6 +52,8 @@ func (v readHandler) serveFrame() error {
 		options.Expand = true
 	} else if v.preferences().Dark {
 		options.Dark = display.AsPreferred
+	} else {
+		options.Dark = display.IfUncolored
 	}
 	display.Policy(v.w.Header(), options)
 	_, err = display.Frame(v.w, display.Choose(o.sum, v.displayChoice()), o.src, options)

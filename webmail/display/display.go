@@ -94,14 +94,16 @@ type Options struct {
 	textUsed int // bytes of maxBody used by earlier parts of the document
 }
 
-// Dark specifies when HTML is shown in dark mode, with its colors inverted and its images
-// unchanged. A message that has its own dark styles is not inverted.
+// Dark specifies when HTML is shown in dark mode. A message without any colors gets those of the
+// theme, and one with its own dark styles gets those. Any other has its colors inverted and its images
+// unchanged.
 type Dark uint8
 
 const (
 	Light       Dark = iota // never
 	AsPreferred             // if the browser prefers a dark color scheme
 	Always
+	IfUncolored // like AsPreferred, but only if Report.FollowsTheme
 )
 
 // A Report describes what was found or omitted while rendering.
@@ -110,13 +112,20 @@ type Report struct {
 	Pixels int  // number of tracking pixels, which are never loaded
 	Dark   bool // the message has its own dark styles
 	Cut    bool // the output was truncated by a limit
+
+	colors coloring
 }
+
+// FollowsTheme reports whether the message has no colors of its own, so that it loses nothing on a
+// dark background.
+func (r Report) FollowsTheme() bool { return r.colors != colored && !r.Dark }
 
 func (r *Report) add(o Report) {
 	r.Remote += o.Remote
 	r.Pixels += o.Pixels
 	r.Dark = r.Dark || o.Dark
 	r.Cut = r.Cut || o.Cut
+	r.colors = max(r.colors, o.colors)
 }
 
 // Entire writes the complete text of a message as UTF-8, with HTML markup removed. It streams, so

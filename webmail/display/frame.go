@@ -23,7 +23,7 @@ const doctype = `<!DOCTYPE html PUBLIC "-//W3C//DTD XHTML 1.0 Transitional//EN" 
 // and their breakpoint match those of the surrounding page.
 const frameStyle = `html{color:light-dark(#1f2328,#e3e8e5);color-scheme:light;font:15px/1.5 system-ui,-apple-system,"Segoe UI",Roboto,sans-serif;` +
 	`overflow-wrap:break-word;-webkit-text-size-adjust:100%}` +
-	`:root:root,:root:root>body{height:auto!important;min-height:0!important}` +
+	`:root:root,:root:root>body{height:auto!important;min-height:0!important;overflow:visible!important}pre{white-space:pre-wrap}` +
 	`body{margin:12px 24px 16px}@media(max-width:760px){body{margin:12px 16px 16px}}img{max-width:100%}` +
 	`:where(img[src="` + blockedImage + `"]){display:inline-block;overflow:hidden;background:#8881}` + // browsers lay out alt text inline, which ignores width and height
 	`.covey-text{white-space:pre-wrap;overflow-wrap:anywhere}` +
@@ -40,14 +40,25 @@ const darkStyle = `html{background:#e0e5e3;filter:invert(1) hue-rotate(180deg)}i
 // ownDarkStyle is the dark mode style for a message that has its own dark styles. It inverts nothing.
 const ownDarkStyle = `html{color-scheme:dark}`
 
+// themeStyle is the dark mode style for a message without any colors. Images keep a white background,
+// because a transparent logo or formula is usually drawn in black.
+const themeStyle = ownDarkStyle + `a:any-link{color:#72c4ad}.covey-signature{color:#9ca8a2}.covey-quote>summary{background:#2b3330;color:#e3e8e5}` +
+	`img:not([src="` + blockedImage + `"],[src="` + transparentImage + `"]){background:#fff}`
+
 // measureScript is the script that reports the document's height to the parent page, and reports it again
-// whenever the page posts a message. It also scales down a document that is too wide for the frame,
-// as mobile mail clients do. It hides the scrollbar, which would otherwise shrink full-width
+// whenever the page posts a message. It hides the scrollbar, which would otherwise shrink full-width
 // images: the reported height would then be too small, and the scrollbar would never go away.
-const measureScript = `(()=>{const e=document.documentElement,b=document.body;let w=0,h=0;e.style.scrollbarWidth="none";const f=()=>{` +
-	`if(w!==innerWidth){w=innerWidth;b.style.zoom=1;if(e.scrollWidth>w)b.style.zoom=Math.max(.4,w/e.scrollWidth)}` +
+//
+// It also scales down a document that is too wide for the frame, as mobile mail clients do. It starts
+// over when the frame's width changes, the images have loaded or quoted text is opened. Scaling changes
+// the layout, so it may take several steps. Tables are measured too, because a container may clip them.
+const measureScript = `(()=>{const e=document.documentElement,b=document.body;let w=0,h=0;e.style.scrollbarWidth="none";` +
+	`const extent=()=>[...b.querySelectorAll("table")].reduce((x,t)=>t.checkVisibility?.()?Math.max(x,t.getBoundingClientRect().right|0):x,e.scrollWidth);` +
+	`const fit=()=>{let z=b.style.zoom=1;for(let i=0,x;w&&i<4&&z>.25&&(x=extent())>w;i++)b.style.zoom=z=Math.max(.25,z*w/(x+16*z))};` +
+	`const f=()=>{if(w!==innerWidth){w=innerWidth;fit()}` +
 	`const n=Math.ceil(e.getBoundingClientRect().height);if(n!==h){h=n;parent.postMessage({height:n},"*")}};` +
-	`new ResizeObserver(f).observe(e);addEventListener("resize",f);addEventListener("load",f);addEventListener("message",()=>{h=0;f()});f()})()`
+	`new ResizeObserver(f).observe(e);addEventListener("resize",f);addEventListener("load",()=>{w=0;f()});addEventListener("toggle",()=>{w=0;requestAnimationFrame(f)},true);` +
+	`addEventListener("message",()=>{h=0;f()});f()})()`
 
 // measureHash identifies the measure script in the Content-Security-Policy.
 var measureHash = func() string {
@@ -73,12 +84,15 @@ func Frame(dst io.Writer, s *Shown, src message.Source, o Options) (Report, erro
 		escape(b.w, o.Entire)
 		b.w.WriteString(`" target="_blank" rel="noopener noreferrer">View entire message</a></p>`)
 	}
-	if o.Dark != Light {
+	if o.Dark != Light && (o.Dark != IfUncolored || b.report.FollowsTheme()) {
 		style := darkStyle
-		if b.report.Dark {
+		switch {
+		case b.report.Dark:
 			style = ownDarkStyle
+		case b.report.colors == uncolored:
+			style = themeStyle
 		}
-		if o.Dark == AsPreferred {
+		if o.Dark != Always {
 			style = "@media(prefers-color-scheme:dark){" + style + "}"
 		}
 		b.w.WriteString("<style>" + style + "</style>")

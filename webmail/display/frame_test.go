@@ -65,8 +65,11 @@ func TestFrame(t *testing.T) {
 func TestFrameOptions(t *testing.T) {
 	m := parse(t, "Content-Type: text/html\n\n<img src=https://x.example/a><img src=https://x.example/b width=1 height=1>x")
 	body, r := frame(t, m, Options{Dark: Always, Measure: true})
-	if r != (Report{Remote: 1, Pixels: 1}) || !strings.Contains(body, darkStyle) || !strings.Contains(body, measureScript) {
+	if r != (Report{Remote: 1, Pixels: 1}) || !strings.Contains(body, themeStyle) || !strings.Contains(body, measureScript) {
 		t.Errorf("%+v: %s", r, body)
+	}
+	if body, _ = frame(t, parse(t, "Content-Type: text/html\n\n<font color=red>x"), Options{Dark: Always}); !strings.Contains(body, darkStyle) {
+		t.Errorf("colors are not inverted: %s", body)
 	}
 	m = parse(t, "Content-Type: text/html\n\n<style>@media(prefers-color-scheme:dark){p{color:#fff}}</style>x")
 	if body, r = frame(t, m, Options{Dark: Always}); !r.Dark || strings.Contains(body, darkStyle) || !strings.Contains(body, ownDarkStyle) {

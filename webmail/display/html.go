@@ -193,6 +193,13 @@ func (c *cleaner) writeAttributes(name string) {
 			if a.value = declarations(a.value, name == "html" || name == "body"); a.value == "" {
 				continue
 			}
+			c.report.colors = max(c.report.colors, declarationColors(a.value, name == "a"))
+		case "color", "text":
+			c.report.colors = max(c.report.colors, textColor(a.value))
+		case "bgcolor":
+			c.report.colors = max(c.report.colors, backgroundColor(a.value))
+		case "link", "vlink", "alink":
+			c.report.colors = max(c.report.colors, neutral)
 		case "href":
 			if name != "a" && name != "area" || a.value == "" {
 				continue
@@ -239,7 +246,7 @@ func (c *cleaner) sheet() {
 		css = "@media " + media + "{" + css + "}"
 	}
 	out, dark := styleSheet(css)
-	c.report.Dark = c.report.Dark || dark
+	c.report.Dark, c.report.colors = c.report.Dark || dark, max(c.report.colors, sheetColors(out))
 	if out != "" {
 		c.w.WriteString("<style>" + out + "</style>")
 	}

@@ -226,6 +226,9 @@ func (s *Session) moveTo(ctx context.Context, view *mailbox.View, uids []storage
 // reuses that attempt's date and time zone, so that both attempts produce identical bytes.
 func (s *Session) appendDraft(ctx context.Context, folder string, d *Draft, previous []storedDraft, flags covey.Flags) (storage.Placed, error) {
 	c := composition{Fields: d.Fields, messageID: s.messageID(d.ID), date: s.cfg.Now().In(s.cfg.Zone), files: d.Uploads, calendarReply: d.CalendarReply}
+	if c.SentBy = (Colleague{}); flags.Has(submitPending) {
+		c.SentBy = s.colleague()
+	}
 	for _, v := range previous {
 		if v.pending && !v.date.IsZero() {
 			c.date = v.date

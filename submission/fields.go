@@ -62,6 +62,9 @@ type Fields struct {
 	// Tab is a random ID for the editor (usually a browser tab) that made the last edit. If it is
 	// empty, conflicts are not detected and the last write wins.
 	Tab string `json:"Window,omitempty"`
+
+	// SentBy is set from the session when the message is stored for sending. Any other value is ignored.
+	SentBy Colleague `json:",omitzero"`
 }
 
 // NewID returns a random ID for a draft or a tab.

@@ -38,6 +38,7 @@ type messageView struct {
 	subject    string
 	Origin     origin
 	From       person
+	Colleague  person         // the delegate who sent the message from this mailbox, if any
 	Recipients string         // one-line summary of the recipients
 	Fields     []addressField // all address fields in full
 	Date       time.Time
@@ -67,6 +68,7 @@ type messageView struct {
 	Print, Download string // URLs for this message alone
 	Here            string // URL of this page, scrolled to this message
 	Dark            bool   // show HTML on a dark background in dark mode
+	Themed          bool   // the HTML has no colors of its own, so it follows the theme regardless of Dark
 	Last            bool   // the newest message, which keyboard shortcuts apply to
 	Spam            bool   // in Spam, where remote images are never shown automatically
 	Attached        bool   // attached to another message, so it cannot be replied to
@@ -272,6 +274,9 @@ func (p *threadRenderer) fill(out *messageView, msg *brief, required bool) error
 	} else {
 		decision := inbound.ReadReport(prefix).Decision
 		out.SpamReason, out.MailingList = spamReason(decision, out.Spam), spamHandler{p.v}.offeredList(decision, header)
+		if out.Draft == "" {
+			out.Colleague = colleagueOf(header, prefix)
+		}
 	}
 	out.Fields, out.Recipients = addressFields(h)
 	out.Origin, out.Encrypted = originOf(h, header, prefix), b.shown.Encrypted
@@ -481,6 +486,7 @@ func (b *bodyRenderer) write() error {
 			return err
 		}
 	}
+	b.out.Themed = !b.print && (convert && report.FollowsTheme() || !b.out.HTML)
 	b.truncated(report)
 	if b.out.HTML && !options.Remote {
 		b.out.Remote, b.out.Images = report.Remote, b.page("images", "1")

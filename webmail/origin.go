@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/rawheader"
+	"github.com/covey-mail/covey/submission"
 )
 
 // An origin holds what a reader should know about the source of a message, beyond its From field.
@@ -67,4 +69,10 @@ func originOf(e *message.Envelope, header, prefix []byte) origin {
 	})
 	o.ReplyTo, o.More = people(replyTo[:min(len(replyTo), maxInlineNames)]), max(0, len(replyTo)-maxInlineNames)
 	return o
+}
+
+// colleagueOf returns the delegate who sent a message from the mailbox that stores it, if any.
+func colleagueOf(header, prefix []byte) person {
+	by := submission.SentBy(header, prefix)
+	return person{cmp.Or(by.Name, by.Address), by.Address}
 }

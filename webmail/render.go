@@ -61,6 +61,7 @@ type pageData struct {
 	Mailbox string       // the address of the open mailbox, if it is not the user's own
 	Prefix  string       // its URL prefix
 	Shared  []sharedLink // the mailboxes that the user can switch to
+	Sidebar []sharedLink // the entries for them in the sidebar, after one for the user's own mailbox if it is not open
 
 	Zone     string // from account.Preferences
 	Language string // from account.Preferences
@@ -268,9 +269,9 @@ func (v *request) render(status int, current string, p pageData) error {
 	}
 	if p.partial = v.r.Method == http.MethodGet && v.r.FormValue("fresh") != ""; !p.partial {
 		p.Note, p.Vacation = v.takeNotice(), settingsHandler{v}.vacationBanner()
-		if p.Shared, err = sharedLinks(v); err != nil {
-			return err
-		}
+	}
+	if p.Shared, p.Sidebar, err = sharedLinks(v); err != nil {
+		return err
 	}
 	v.renderer().render(v.w, v.r, status, p)
 	return nil

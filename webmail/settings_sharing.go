@@ -85,7 +85,7 @@ func (v securityHandler) showSharing() error {
 }
 
 func (v securityHandler) renderSharing(status int, page sharingPage) (err error) {
-	if page.Shared, err = sharedLinks(v.request); err != nil {
+	if page.Shared, _, err = sharedLinks(v.request); err != nil {
 		return err
 	}
 	page.Locked = v.sharingLocked()

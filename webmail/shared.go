@@ -65,24 +65,42 @@ func needsPrefix(url, prefix string) bool {
 	return strings.HasPrefix(url, "/") && !strings.HasPrefix(url, "//") && !strings.HasPrefix(url, assetPath) && !strings.HasPrefix(url, prefix+"/")
 }
 
-// A sharedLink is a mailbox that is shared with the user.
+// A sharedLink leads to a mailbox that the user can open.
 type sharedLink struct {
 	Address, URL string
 	Access       string
+	Unread       uint32 // in the Inbox; only set in the sidebar, and 0 if it is not known
 }
 
-// sharedLinks returns the entries of the account switcher, other than the user's own mailbox.
-func sharedLinks(v *request) ([]sharedLink, error) {
+// sharedLinks returns the mailboxes that are shared with the user, and the entries for the sidebar.
+func sharedLinks(v *request) (all, sidebar []sharedLink, err error) {
 	if !v.canSwitch {
-		return nil, nil
+		return nil, nil, nil
 	}
-	list, err := httpd.SharedWith(v.r.Context(), v.s.cfg.Directory, v.account.Actor())
-	links := make([]sharedLink, len(list))
+	person := v.account.Actor()
+	list, err := httpd.SharedWith(v.r.Context(), v.s.cfg.Directory, person)
+	if v.account.Delegate != nil {
+		sidebar = append(sidebar, sharedLink{Address: person.Address.String(), URL: "/", Access: "Your mailbox", Unread: v.s.knownUnread(person)})
+	}
 	for i, a := range list {
-		links[i] = sharedLink{a.Address.String(), httpd.SharedPrefix(a.Address) + httpd.OpenPath, accessLabel(a.Delegate.Rights)}
+		link := sharedLink{Address: a.Address.String(), URL: httpd.SharedPrefix(a.Address) + httpd.OpenPath, Access: accessLabel(a.Delegate.Rights)}
+		if all = append(all, link); i < httpd.MaxCountedShares {
+			link.Unread = v.s.knownUnread(a)
+			sidebar = append(sidebar, link)
+		}
 	}
-	return links, err
+	return all, sidebar, err
 }
+
+// knownUnread returns an Inbox's unread count if this node has a replica of it, and otherwise 0. A page
+// must not wait for another account's shard, so it leaves the other counts to the event stream.
+func (s *Server) knownUnread(a directory.Account) uint32 {
+	n, _ := s.cfg.Mailboxes.Account(a.ID, a.Shard, 0).UnseenHere()
+	return n
+}
+
+// MoreShared reports whether the sidebar omits some of the shared mailboxes.
+func (v pageData) MoreShared() bool { return len(v.Shared) > httpd.MaxCountedShares }
 
 func accessLabel(r directory.Rights) string {
 	label := "Full access"

@@ -5,7 +5,9 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
@@ -82,4 +84,59 @@ func TestSharedMailboxOnAnotherNode(t *testing.T) {
 		step.end()
 		await("over")
 	}
+}
+
+// The count of a shared mailbox crosses nodes, and the loss of its node does not affect the delegate's pages.
+func TestUnreadCountFromAnotherNode(t *testing.T) {
+	takesLong(t)
+	c := Started(t, 3, Options{Replicas: 1, Shards: 6, Configure: func(cfg *node.Config) { cfg.Listen.HTTP = []string{servertest.Address(t)} }})
+	delegate, owner, ownersNode := Users()[0], "", (*Node)(nil)
+	home, _ := leaderOf(t, c, delegate)
+	for _, user := range Users() {
+		if leader, _ := leaderOf(t, c, user); leader != home {
+			owner, ownersNode = user, leader
+		}
+	}
+	if owner == "" {
+		t.Fatal("one node leads all accounts")
+	}
+	MustRun(t, home, ops.UserShare, admin.Share{Address: owner, Delegate: delegate, ReadOnly: true})
+	b := home.browse(t, delegate)
+	get := func(path string) (await func(text string)) {
+		t.Helper()
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, b.base+path, http.NoBody)
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := b.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = resp.Body.Close() })
+		lines := bufio.NewScanner(resp.Body)
+		return func(text string) {
+			t.Helper()
+			defer time.AfterFunc(waitTimeout, func() { _ = resp.Body.Close() }).Stop()
+			for lines.Scan() {
+				if strings.Contains(lines.Text(), text) {
+					return
+				}
+			}
+			t.Fatalf("%s: status %d without %s: %v", path, resp.StatusCode, text, lines.Err())
+		}
+	}
+	await := get("/events?unread")
+	await(`"` + owner + `":0`)
+	home.send(t, owner, "first")
+	await(`"` + owner + `":1`)
+
+	ownersNode.Kill()
+	get("/")(`data-address="` + owner + `"`)
+	get("/events?unread")("data: news")
+
+	ownersNode.Start()
+	c.WaitFor("delivery to the restarted node", func() bool { return ownersNode.Send(owner, "second") == nil })
+	await(`"` + owner + `":2`)
+	MustRun(t, home, ops.UserUnshare, admin.UnshareRequest{Address: owner, Delegate: delegate})
+	await("data: {}")
 }

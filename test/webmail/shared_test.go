@@ -68,6 +68,12 @@ func TestSharedMailbox(t *testing.T) {
 	ownTab, closeOwn := chromedp.NewContext(alice)
 	do(t, ownTab, chromedp.Navigate(url))
 	shown(t, ownTab, "Your inbox is empty.")
+	const count = `document.querySelector("#mailboxes [data-address='support@example.org'] b")`
+	until(t, ownTab, count+`.checkVisibility()===false`) // both messages have been read
+	receive("Password reset")
+	until(t, ownTab, count+`.checkVisibility()&&`+count+`.textContent==="1 unread"`)
+	script(t, ownTab, `document.querySelector("#menu").checked=true`)
+	rules(t, ownTab, "shared sidebar")
 	closeOwn()
 	listTab, closeList := chromedp.NewContext(ann)
 	defer closeList()
@@ -92,6 +98,17 @@ func TestSharedMailbox(t *testing.T) {
 	shown(t, alice, "Sent to Bob")
 	open(t, alice, inbox+"?folder=Sent")
 	wantSubjects(t, alice, "Re: Printer is on fire")
+	open(t, alice, link(t, alice, "Printer"))
+	shown(t, alice, "Sent by alice@example.org")
+	rules(t, alice, "sent by a colleague")
+
+	// The mailbox leaves the sidebar of an open page.
+	open(t, alice, url)
+	until(t, alice, count+`.textContent==="1 unread"`)
+	if _, err := ops.UserUnshare.Call(t.Context(), client, admin.UnshareRequest{Address: "support@example.org", Delegate: "alice@example.org"}); err != nil {
+		t.Fatal(err)
+	}
+	until(t, alice, `!document.querySelector("#mailboxes")`)
 	bob := connect(t, n, "bob@example.org")
 	_, err := bob.IMAP("SELECT INBOX")
 	if err != nil {

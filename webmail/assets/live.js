@@ -85,6 +85,32 @@
 		if (at >= 0 && !list[at].isConnected) (rows()[at] ?? rows().at(-1))?.querySelector("a")?.focus();
 	};
 
+	// The event stream has the unread counts of shared mailboxes by address, with null for an unknown count.
+	// They replace those of a rendered page, which has only the counts that its node can read locally.
+	let unreadCounts;
+	const mailboxLinks = (page) => [...page.querySelectorAll("#mailboxes [data-address]")];
+	const showCounts = (page) => {
+		for (const link of mailboxLinks(page)) {
+			const n = unreadCounts?.[link.dataset.address];
+			if (typeof n !== "number") continue;
+			link.classList.toggle("has", n > 0);
+			link.querySelector("b").firstChild.data = n;
+		}
+	};
+	const setCounts = (counts) => {
+		const changed = Object.keys(counts ?? {}).join() !== Object.keys(unreadCounts ?? {}).join();
+		unreadCounts = counts;
+		showCounts(document);
+		if (!changed) return;
+		refreshShares();
+		setTimeout(refreshShares, 2000); // the node that renders the page may have learned of the change later
+	};
+	// refreshShares updates the sidebar if a share has begun or ended.
+	const refreshShares = () => {
+		const shares = (addresses) => addresses.filter((a) => a !== $("#mailboxes")?.dataset.user).sort().join();
+		if (unreadCounts && shares(Object.keys(unreadCounts)) !== shares(mailboxLinks(document).map((a) => a.dataset.address))) refresh();
+	};
+
 	// applyUpdate merges a freshly rendered page into this one.
 	const count = /^\(\d+\) /;
 	const applyUpdate = (page) => {
@@ -92,6 +118,7 @@
 		if (parseInt(unread.slice(1)) > (parseInt(document.title.match(count)?.[0].slice(1)) || 0)) announcer.textContent = "New mail. " + unread + "unread.";
 		document.title = unread + document.title.replace(count, "");
 		const now = (s) => page.querySelector(s);
+		showCounts(page);
 		if (now("#folders")) morph($("#folders"), now("#folders"));
 		if ($("form.mail") && now("form.mail")) keepScroll(() => morph($("form.mail"), now("form.mail")));
 	};
@@ -144,9 +171,10 @@
 	};
 
 	// Browsers limit connections per server, so one tab holds the event stream and broadcasts to the others.
-	// Events: "news" (mail changed), "lost" (disconnected), "over" (session ended), "in" (a tab is logged in).
+	// Events: "news" (mail changed), "lost" (disconnected), "over" (session ended), "in" (a tab is logged in),
+	// and {unread} (the counts of shared mailboxes).
 	const channel = new BroadcastChannel("covey" + prefix);
-	let loggedOut = false, listening = false;
+	let loggedOut = false, listening = false, holdsStream = false;
 	const showLoggedOut = () => showStatus("You've been logged out. Anything you've typed is still here.", "Log in", "/login");
 	// leaveShared finds out which session has ended. A page without typed text goes to the user's own mailbox.
 	const leaveShared = async () => {
@@ -163,6 +191,10 @@
 		if (event === "news") {
 			dispatchEvent(new Event("news")); // see notify.js
 			refresh();
+		} else if (typeof event === "object") {
+			setCounts(event.unread);
+		} else if (event === "in" && holdsStream && !loggedOut) {
+			channel.postMessage({unread: unreadCounts}); // the new tab has missed them
 		} else if (event === "lost") {
 			reconnect();
 		} else if (event === "over") {
@@ -184,7 +216,8 @@
 		let source, lostTimer;
 		const open = () => {
 			if (signal?.aborted) return;
-			source = new EventSource(mailboxURL("/events"));
+			source = new EventSource(mailboxURL("/events?unread"));
+			source.addEventListener("unread", (e) => broadcast({unread: JSON.parse(e.data)}));
 			source.onmessage = (e) => {
 				clearTimeout(lostTimer);
 				lostTimer = undefined;
@@ -194,6 +227,7 @@
 				end();
 			};
 			source.onerror = () => { // the browser reconnects automatically, except after an HTTP error
+				if (unreadCounts) broadcast({}); // they would go out of date
 				lostTimer ??= setTimeout(() => broadcast("lost"), 2000);
 				if (source.readyState === EventSource.CLOSED) setTimeout(open, 5000 + 5000 * Math.random());
 			};
@@ -210,12 +244,12 @@
 		if (listening) return;
 		listening = true;
 		if (navigator.locks) {
-			await navigator.locks.request("covey stream" + prefix, () => stream());
+			await navigator.locks.request("covey stream" + prefix, () => (holdsStream = true, stream()));
 		} else if (!document.hidden) { // Web Locks need TLS; without them, each visible tab has its own stream
 			tabStream = new AbortController();
 			await stream(tabStream.signal);
 		}
-		listening = false;
+		listening = holdsStream = false;
 	};
 	document.addEventListener("visibilitychange", () => {
 		if (document.hidden) return tabStream?.abort();

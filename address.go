@@ -25,17 +25,34 @@ type Address struct {
 func ParseAddress(s string) (Address, error) {
 	at := strings.LastIndexByte(s, '@')
 	if at < 1 || len(s) > MaxLocalPart+MaxDomain+3 {
-		return Address{}, Errorf(Invalid, "address %q: expected local@domain", truncate(s))
+		return Address{}, invalidAddress(s)
 	}
-	local, err := parseLocal(s[:at])
-	if err != nil {
-		return Address{}, err
+	local, ok := parseLocal(s[:at])
+	if !ok {
+		return Address{}, invalidAddress(s)
 	}
 	domain, err := ParseDomain(s[at+1:])
 	if err != nil {
 		return Address{}, err
 	}
 	return Address{Local: local, Domain: domain}, nil
+}
+
+// invalidAddress returns the error for an address without a valid local part. People read it in
+// forms, so it names the likely mistake and not the rule of the grammar.
+func invalidAddress(s string) error {
+	reason := "the part before the @ has a space, a misplaced dot or another character that is not allowed"
+	switch at := strings.LastIndexByte(s, '@'); {
+	case at < 1:
+		reason = "it must have the form name@example.org"
+	case strings.Count(s, "@") > 1 && strings.ContainsAny(s, ",; \t\n"):
+		reason = "enter only one address"
+	case strings.Contains(s, "<"):
+		reason = "enter it without a name or angle brackets"
+	case at > MaxLocalPart || len(s) > MaxLocalPart+MaxDomain+3:
+		reason = "it is too long"
+	}
+	return Errorf(Invalid, "%q is not a valid email address: %s", truncate(s), reason)
 }
 
 // ParseSender is like ParseAddress but more lenient, for the addresses of external senders. Beyond
@@ -60,15 +77,15 @@ func ParseDomain(s string) (string, error) {
 		return parseLiteral(s)
 	}
 	if s == "" || len(s) > MaxDomain || !utf8.ValidString(s) {
-		return "", Errorf(Invalid, "domain %q: must be 1 to %d bytes long", truncate(s), MaxDomain)
+		return "", Errorf(Invalid, "%q is not a valid domain name: it must be 1 to %d bytes long", truncate(s), MaxDomain)
 	}
 	for label := range strings.SplitSeq(s, ".") {
 		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
-			return "", Errorf(Invalid, "domain %q: bad label %q", truncate(s), truncate(label))
+			return "", Errorf(Invalid, "%q is not a valid domain name: it has a misplaced dot or hyphen, or a part that is too long", truncate(s))
 		}
 		for i := 0; i < len(label); i++ {
 			if c := label[i]; c < utf8.RuneSelf && !isAlnum(c) && c != '-' && c != '_' {
-				return "", Errorf(Invalid, "domain %q: bad character %q", truncate(s), c)
+				return "", Errorf(Invalid, "%q is not a valid domain name: it contains %q", truncate(s), c)
 			}
 		}
 	}
@@ -84,27 +101,18 @@ func parseLiteral(s string) (string, error) {
 		ip = ip[5:]
 	}
 	if a, err := netip.ParseAddr(ip); !ok || err != nil || a.Zone() != "" {
-		return "", Errorf(Invalid, "domain %q: bad address literal", truncate(s))
+		return "", Errorf(Invalid, "%q is not a valid IP address in brackets", truncate(s))
 	}
 	return strings.ToLower(s), nil
 }
 
 // parseLocal unquotes and checks a local part.
-func parseLocal(s string) (string, error) {
-	bad := func() error { // built lazily: this runs for every message
-		return Errorf(Invalid, "local part %q is not a dot-atom or quoted string of at most %d bytes", truncate(s), MaxLocalPart)
-	}
+func parseLocal(s string) (local string, ok bool) {
 	if strings.HasPrefix(s, `"`) {
-		var ok bool
-		if s, ok = unquote(s); !ok || s == "" || len(s) > MaxLocalPart {
-			return "", bad()
-		}
-		return s, nil
+		s, ok = unquote(s)
+		return s, ok && s != "" && len(s) <= MaxLocalPart
 	}
-	if len(s) > MaxLocalPart || !isDotAtom(s) {
-		return "", bad()
-	}
-	return s, nil
+	return s, len(s) <= MaxLocalPart && isDotAtom(s)
 }
 
 // isDotAtom reports whether a local part needs no quotes.

@@ -103,3 +103,32 @@ func FuzzParseAddress(f *testing.F) {
 		}
 	})
 }
+
+func TestAddressErrorsArePlain(t *testing.T) {
+	for text, want := range map[string]string{
+		"Ann@example.org, bob@example.org":             `"Ann@example.org, bob@example.org" is not a valid email address: enter only one address`,
+		"ann@example.org bob@example.org":              "only one address",
+		"Ann":                                          `"Ann" is not a valid email address: it must have the form name@example.org`,
+		"Ann Lee <ann@example.org>":                    "without a name",
+		"ann lee@example.org":                          "has a space",
+		"ann@Example..org":                             `"Example..org" is not a valid domain name`,
+		"ann@example.org,":                             "it contains ','",
+		"a" + strings.Repeat("é", 40) + "@example.org": `é…" is not a valid email address: it is too long`,
+	} {
+		if _, err := ParseAddress(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestBoundKeepsTheCaseOfNames(t *testing.T) {
+	for text, want := range map[string]string{
+		"sales@example.org is an alias": "sales@example.org is an alias",
+		"example.org is public":         "example.org is public",
+		"too many at example.org":       "Too many at example.org",
+	} {
+		if got := BoundOf(Errorf(Invalid, "%w", Bound(text)), ""); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strconv"
+	"strings"
 )
 
 // A NodeID identifies a node of a cluster. It is generated randomly when the data directory is
@@ -88,7 +89,7 @@ func (s DiskStamp) Follows(other DiskStamp) bool { return s.Count > other.Count 
 func truncate(s string) string {
 	const maxLen = 64
 	if len(s) > maxLen {
-		return s[:maxLen] + "…"
+		return strings.ToValidUTF8(s[:maxLen], "") + "…"
 	}
 	return s
 }

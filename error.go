@@ -3,6 +3,7 @@ package covey
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 )
@@ -104,12 +105,15 @@ func Boundf(format string, args ...any) Bound { return Bound(fmt.Sprintf(format,
 // Error implements error.
 func (b Bound) Error() string { return string(b) }
 
-// BoundOf returns the Bound wrapped in err, capitalized for use in a reply. If err has no Bound, it
-// returns the given default text.
+// BoundOf returns the Bound wrapped in err, capitalized for use in a reply unless it starts with an
+// address or a domain. If err has no Bound, it returns the given default text.
 func BoundOf(err error, text string) string {
 	var b Bound
 	if !errors.As(err, &b) || b == "" {
 		return text
+	}
+	if word, _, _ := strings.Cut(string(b), " "); strings.ContainsAny(word, "@./_") {
+		return string(b)
 	}
 	first, size := utf8.DecodeRuneInString(string(b))
 	return string(unicode.ToUpper(first)) + string(b[size:])

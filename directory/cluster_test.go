@@ -147,7 +147,7 @@ func TestNodeInfoIsChecked(t *testing.T) {
 		{directory.NodeInfo{Peer: ":7947"}, "must be a host:port"},
 		{directory.NodeInfo{Peer: "192.0.2.1:0"}, "must be a host:port"},
 		{directory.NodeInfo{Peer: "192.0.2.1:70000"}, "must be a host:port"},
-		{directory.NodeInfo{Gossip: "a host:1"}, "bad character"},
+		{directory.NodeInfo{Gossip: "a host:1"}, "it contains ' '"},
 		{directory.NodeInfo{Gossip: strings.Repeat("a.", 150) + "a:1"}, "gossip address"},
 		{directory.NodeInfo{Zone: strings.Repeat("z", 65)}, "longer than 64"},
 		{directory.NodeInfo{Zone: "zürich"}, "only letters"},

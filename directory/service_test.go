@@ -36,7 +36,7 @@ func TestDomains(t *testing.T) {
 	}{
 		{"add", func() error { return s.AddDomain(ctx, "Example.ORG") }, nil, ""},
 		{"add again", func() error { return s.AddDomain(ctx, "example.org") }, covey.Exists, "example.org already exists"},
-		{"add nonsense", func() error { return s.AddDomain(ctx, "a..b") }, covey.Invalid, "bad label"},
+		{"add nonsense", func() error { return s.AddDomain(ctx, "a..b") }, covey.Invalid, "misplaced dot"},
 		{"add account", func() error {
 			_, err := s.AddAccount(ctx, covey.Address{Local: "alice", Domain: "example.org"}, "", 0)
 			return err

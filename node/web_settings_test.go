@@ -72,7 +72,9 @@ func TestWebPassword(t *testing.T) {
 	change := func(old, to, again string) webPage {
 		return b.post("/settings/password", url.Values{"do": {"password"}, "old": {old}, "new": {to}, "again": {again}})
 	}
-	change("secret", "short", "short").expect(t, "The new password is too short.")
+	change("secret", "short", "short").expect(t, "The password is too short: use at least 8 characters.")
+	change("secret", "Password1!", "Password1!").expect(t, "The password is too common")
+	change("secret", "Alice2026", "Alice2026").expect(t, "The password is too similar")
 	change("secret", next, next+"x").expect(t, "The new passwords do not match.")
 	change("wrong", next, next).expect(t, "Incorrect password.")
 	change("secret", next, next).expect(t, "Your password has been changed.")

@@ -5,20 +5,15 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/logon"
 )
 
 // A securityHandler serves the password, two-factor and session settings.
 type securityHandler struct{ *request }
-
-// minPasswordLength is the minimum length of a password set in webmail, in characters.
-const minPasswordLength = 8
 
 // A passwordPage is the data for the Password tab, including two-factor and app password settings.
 type passwordPage struct {
@@ -71,7 +66,7 @@ func (v securityHandler) showPasswords() error { return v.renderPasswords(200, p
 func (v securityHandler) renderPasswords(status int, page passwordPage) error {
 	ctx := v.r.Context()
 	var err error
-	page.External, page.MinLength = v.account.Origin != directory.FromCovey, minPasswordLength
+	page.External, page.MinLength = v.account.Origin != directory.FromCovey, v.s.cfg.Directory.PasswordPolicy().MinLength
 	if page.Recovery, page.TwoFactor, err = v.s.cfg.Logon.SecondFactor(ctx, v.account); err != nil {
 		return err
 	}
@@ -178,12 +173,12 @@ func (v securityHandler) changePassword() error {
 	switch {
 	case c.NoPassword: // a password would still work after the provider has disabled the user
 		reason = "Only your administrator can set a password for this account."
-	case utf8.RuneCountInString(newPassword) < minPasswordLength:
-		reason = "The new password is too short."
 	case newPassword != f.Get("again"):
 		reason = "The new passwords do not match."
-	case !utf8.ValidString(newPassword) || password.Acceptable(newPassword) != nil:
-		reason = "That password is too long or contains invalid characters."
+	case err == nil:
+		if err = v.s.cfg.Directory.CheckNewPassword(v.r.Context(), v.account.Address, "", newPassword); errors.Is(err, covey.Invalid) {
+			reason, err = covey.BoundOf(err, "")+".", nil
+		}
 	}
 	if reason == "" && err == nil {
 		reason, err = v.confirmPassword()

@@ -15,7 +15,7 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 	const accounts, replication, incoming, public = "Accounts", "Replication", "Incoming mail", "Mail clients and other servers"
 	const newPolicy = "This changes the MTA-STS policy, so you must publish the new _mta-sts record of each domain."
 	d := s.Directory
-	return []Setting{{
+	return append([]Setting{{
 		Name: "quota", Label: "Default quota", Group: accounts, Type: sizeLimit(), Default: "none",
 		Help:  "Default quota for new accounts, such as 2GiB; 0 for no limit.",
 		store: batched(func() int64 { return d.Settings().Quota }, func(n int64) { batch.Quota = &n }),
@@ -128,6 +128,36 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 		Name: "time_zone", Label: "Time zone", Group: incoming, Type: text("ZONE"), Default: "UTC", Level: directory.LevelTimeZone,
 		Help:  "Time zone of the dates in Sieve scripts, such as Europe/Berlin. A new cluster has that of its first node.",
 		store: stored(d.TimeZone, d.SetTimeZone),
+	}}, s.securitySettings()...)
+}
+
+// securitySettings is the part of the table that concerns passwords and privacy.
+func (s Store) securitySettings() []Setting {
+	const group = "Passwords and privacy"
+	d := s.Directory
+	return []Setting{{
+		Name: "min_password_length", Label: "Minimum password length", Group: group, Type: number(), Default: "8", Level: directory.LevelPeople,
+		Help:  "Minimum number of characters in a new password, from 8 to 64. Existing passwords keep working.",
+		store: stored(func() int { return d.PasswordPolicy().MinLength }, d.SetMinPasswordLength),
+	}, {
+		Name: "strict_passwords", Label: "Strict password policy", Group: group, Type: onOff(), Default: "off", Level: directory.LevelPeople,
+		Help: "Reject short and common passwords in the covey command, the API and imports too. The console and webmail always reject them.",
+		store: stored(d.StrictPasswords, func(ctx context.Context, on bool) error {
+			if on {
+				return d.EnableStrictPasswords(ctx)
+			}
+			return d.DisableStrictPasswords(ctx)
+		}),
+	}, {
+		Name: "trace_subjects", Label: "Subjects in traces", Group: group, Type: onOff(), Default: "off", Level: directory.LevelPeople,
+		Help:    "Record the subjects of new messages in the mail log, and show them in traces.",
+		Warning: "While it is on, administrators can read the subjects of the mail that they can trace. Subjects stay in the mail log until it is rotated.",
+		store: stored(d.TraceSubjects, func(ctx context.Context, on bool) error {
+			if on {
+				return d.EnableTraceSubjects(ctx)
+			}
+			return d.DisableTraceSubjects(ctx)
+		}),
 	}}
 }
 

@@ -95,7 +95,8 @@ type UserRequest struct {
 	Migrating *bool `json:"migrating,omitempty"`
 
 	// Info holds profile fields such as name, address and phone. An empty value removes a field,
-	// and fields not listed are kept. It is ignored when creating an account.
+	// and fields not listed are kept. A new account does not get them, but its password is
+	// compared with the name.
 	Info map[string]string `json:"info,omitempty"`
 
 	NoPassword bool `json:"noPassword,omitempty"` // create the account without a password, for single sign-on
@@ -272,6 +273,11 @@ type Settings struct {
 
 	UserForwarding *bool `json:"user_forwarding,omitempty"`  // users may forward their own mail
 	AdminTwoFactor *bool `json:"admin_two_factor,omitempty"` // accounts that have a role must use two-factor authentication
+
+	MinPasswordLength *int  `json:"min_password_length,omitempty"` // in characters
+	StrictPasswords   *bool `json:"strict_passwords,omitempty"`    // the password policy also applies to the CLI, the API and imports
+
+	TraceSubjects *bool `json:"trace_subjects,omitempty"` // the mail log records subjects
 
 	JunkFiling *bool   `json:"junk_filing,omitempty"` // spam is filed in Junk
 	JunkExpiry *bool   `json:"junk_expiry,omitempty"` // messages expire 30 days after they enter Junk

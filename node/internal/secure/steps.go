@@ -3,10 +3,8 @@ package secure
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
@@ -232,8 +230,7 @@ func (r *run) resetPassword(ctx context.Context, c directory.Credentials) (res r
 	case c.Hash == "":
 		return kept("the account has none; link it to single sign-on again, or set one"), nil
 	}
-	text := strings.ToLower(rand.Text())
-	password := strings.Join([]string{text[:4], text[4:8], text[8:12], text[12:16], text[16:20]}, "-") // 100 bits
+	password := r.dir.PasswordPolicy().Generate()
 	if err := r.dir.SetPassword(ctx, c.Address, "{PLAIN}"+password); err != nil {
 		return result{}, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -71,9 +72,14 @@ type Receipt struct {
 	// be empty.
 	MessageID string
 
+	// Subject is one line for the mail log. It is empty unless Config.TraceSubjects allows it.
+	Subject string
+
 	shards       []covey.ShardID
 	hasMessageID bool
 }
+
+const maxLoggedSubject = 200 // bytes
 
 // Deliver reads a message and stores it in the mailboxes of e.Recipients. An error applies to the
 // whole message and means that nothing was stored. Otherwise the Receipt has an outcome for each
@@ -142,6 +148,9 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	defer s.reportSent(ctx, e, summary, up.Heading())()
 	s.commit(ctx, e, p, up)
 	rec := Receipt{ID: up.ID(), Size: summary.Size, Outcomes: p.outcomes(e.Recipients), MessageID: summary.Header.MessageID, hasMessageID: p.origin.hasMessageID}
+	if s.cfg.TraceSubjects != nil && s.cfg.TraceSubjects() {
+		rec.Subject = textclean.Line(summary.Header.SubjectText(), maxLoggedSubject)
+	}
 	if slices.ContainsFunc(rec.Outcomes, func(err error) bool { return err != nil && temporary(err) }) {
 		s.open.expectRetry(rec.ID, replyDeferred, p.retriedShards(e, rec.Outcomes))
 	}

@@ -44,6 +44,9 @@ type Config struct {
 	Shards    mailbox.Shards   // required
 	Room      func() error     // disk space check: returns covey.DiskFull while every shard is full; optional
 
+	// TraceSubjects reports whether the operator wants subjects in the mail log. It is optional.
+	TraceSubjects func() bool
+
 	// VirusCheck, if set, examines every message that is passed to Deliver, whoever sent it. If it
 	// fails, nothing is stored. Its Envelope has only From, Reserve, and the delivery ID as ID.
 	VirusCheck inbound.Check

@@ -61,6 +61,7 @@ func (n *Node) startServices(context.Context) error {
 	n.delivery = delivery.New(delivery.Config{
 		CheckMigrating: n.engine.directory.CheckMigrating,
 		VirusCheck:     virusCheck,
+		TraceSubjects:  e.directory.TraceSubjects,
 		Directory:      e.directory, Mailboxes: e.mailboxes, Shards: freshShards{e.shards, n.member.Stale}, Room: n.member.Intake, Reachable: e.shards.Reachable, Used: e.quota.Used,
 		QueueSupported:     func() bool { return e.directory.Level() >= directory.LevelQueues },
 		AbandonedSupported: func() bool { return e.directory.Level() >= directory.LevelTeam },

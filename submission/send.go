@@ -286,6 +286,9 @@ func (s *Session) logTransaction(ctx context.Context, t *transaction, started ti
 	if t.receipt.ID != (covey.DeliveryID{}) { // a rejected message has none
 		attrs = append(attrs, slog.String("delivery", t.receipt.ID.String()))
 	}
+	if t.receipt.Subject != "" {
+		attrs = append(attrs, slog.String("subject", t.receipt.Subject))
+	}
 	if t.receipt.Queued > 0 {
 		attrs = append(attrs, slog.Int("queued", t.receipt.Queued))
 	}

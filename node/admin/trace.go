@@ -4,7 +4,7 @@ import "time"
 
 // A TraceRequest searches the mail log. Without Name it matches all mail.
 type TraceRequest struct {
-	Name  string    `json:"name,omitempty"`  // address, Message-ID, transaction ID or delivery ID
+	Name  string    `json:"name,omitempty"`  // address, domain, Message-ID, transaction ID or delivery ID
 	Since time.Time `json:"since,omitzero"`  // at or after this time
 	Until time.Time `json:"until,omitzero"`  // before this time
 	Limit int       `json:"limit,omitempty"` // return at most this many entries, the newest; default 1,000
@@ -28,6 +28,7 @@ type Traced struct {
 	Transaction string            `json:"transaction,omitempty"`
 	Delivery    string            `json:"delivery,omitempty"`
 	MessageID   string            `json:"message_id,omitempty"`
+	Subject     string            `json:"subject,omitempty"` // only while Settings.TraceSubjects is on
 	Listener    string            `json:"listener,omitempty"`
 	Remote      string            `json:"remote,omitempty"`
 	From        string            `json:"from"`           // empty for <>, or if unknown

@@ -21,6 +21,7 @@ type Entry struct {
 	Transaction string        `json:"txn,omitempty"`
 	Delivery    string        `json:"delivery,omitempty"`
 	MessageID   string        `json:"message_id,omitempty"`
+	Subject     string        `json:"subject,omitempty"`
 	Listener    string        `json:"listener,omitempty"`
 	Remote      string        `json:"remote,omitempty"`
 	From        string        `json:"from,omitempty"`
@@ -89,8 +90,8 @@ type Query struct {
 	// transaction or delivery ID.
 	Name string `json:"name,omitempty"`
 
-	// Also lists further names to match: the aliases that expand to the address in Name. Earlier
-	// versions ignore this field.
+	// Also lists further names to match: the aliases that expand to the address in Name, or a
+	// domain with a leading @, which matches all of its addresses. Earlier versions ignore this field.
 	Also []string `json:"also,omitempty"`
 
 	// Deliveries selects the follow-up entries for these delivery IDs: the entries that a search
@@ -112,6 +113,7 @@ type Query struct {
 type matcher struct {
 	Query
 	names       []string        // Name and Also, normalized by Fold
+	domains     []string        // the names that start with @, without it
 	needle      []byte          // prefilter: a prefix of the normalized Name
 	event       []byte          // prefilter: Event
 	users       map[string]bool // prefilter: the local parts of names, without +detail
@@ -137,6 +139,11 @@ func newMatcher(q Query) *matcher {
 	for _, name := range append([]string{q.Name}, q.Also...) {
 		name = Fold(name)
 		m.names = append(m.names, name)
+		if domain, ok := strings.CutPrefix(name, "@"); ok {
+			m.domains = append(m.domains, domain)
+			m.noPrefilter = m.noPrefilter || strings.Contains(domain, "xn--") // the log may have the Unicode form
+			continue
+		}
 		m.noPrefilter = m.noPrefilter || strings.ContainsAny(name, "\"\\<> ")
 		if local, _, ok := strings.Cut(withoutDetail(name), "@"); ok {
 			m.users[local] = true
@@ -147,13 +154,13 @@ func newMatcher(q Query) *matcher {
 }
 
 // mayMatch is a prefilter that reports whether a line may contain one of the names. Its cost does
-// not depend on the number of names.
+// not depend on the number of addresses.
 func (m *matcher) mayMatch(line []byte) bool {
 	if m.noPrefilter || m.Name == "" {
 		return true
 	}
 	line = bytes.ToLower(line)
-	if bytes.Contains(line, m.needle) {
+	if bytes.Contains(line, m.needle) || slices.ContainsFunc(m.domains, func(d string) bool { return bytes.Contains(line, []byte(d)) }) {
 		return true
 	}
 	for {
@@ -222,8 +229,12 @@ func deliveryID(line []byte) string {
 
 // matchesEntry reports whether any field of e matches one of the names.
 func (m *matcher) matchesEntry(e *Entry) bool {
-	return m.matchesName(e.From) || m.matchesName(e.User) || m.matchesName(e.Via) || m.matchesName(e.MessageID) || m.matchesName(e.Transaction) || m.matchesName(e.Delivery) ||
-		slices.ContainsFunc(e.To, func(r Recipient) bool { return m.matchesName(r.Address) })
+	return m.matchesAddress(e.From) || m.matchesAddress(e.User) || m.matchesAddress(e.Via) || m.matchesName(e.MessageID) || m.matchesName(e.Transaction) || m.matchesName(e.Delivery) ||
+		slices.ContainsFunc(e.To, func(r Recipient) bool { return m.matchesAddress(r.Address) })
+}
+
+func (m *matcher) matchesAddress(address string) bool {
+	return m.matchesName(address) || len(m.domains) > 0 && InDomains(address, m.domains)
 }
 
 func (m *matcher) matchesName(name string) bool {

@@ -215,11 +215,32 @@ func (h *handler) Enabled(ctx context.Context, level slog.Level) bool {
 func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelInfo && (h.mail || aboutMail(r)) {
 		_ = h.mailLog.Handle(ctx, r) // Log.Write never fails
+		r = withoutSubject(r)
 	}
 	if !h.next.Enabled(ctx, r.Level) {
 		return nil
 	}
 	return h.next.Handle(ctx, r)
+}
+
+// withoutSubject keeps the subject of a message out of the system's log, which more people can read
+// and which is often kept for longer.
+func withoutSubject(r slog.Record) slog.Record {
+	const key = "subject"
+	found := false
+	for a := range r.Attrs {
+		found = found || a.Key == key
+	}
+	if !found {
+		return r
+	}
+	rest := slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
+	for a := range r.Attrs {
+		if a.Key != key {
+			rest.AddAttrs(a)
+		}
+	}
+	return rest
 }
 
 func aboutMail(r slog.Record) (found bool) {

@@ -242,3 +242,15 @@ func TestSearchByEvent(t *testing.T) {
 		t.Errorf("got %q, more: %v", got, more)
 	}
 }
+
+func TestSearchByDomain(t *testing.T) {
+	l, log := open(t, Config{})
+	log.Info("transaction", "txn", "from", "from", "ann@Bücher.test", "to", "<bob@example.org>=250")
+	log.Info("transaction", "txn", "to", "from", "bob@example.org", "to", "<eve@x.test>=250 <ann@xn--bcher-kva.test>=250")
+	log.Info("transaction", "txn", "id", "from", "bob@sub.example.org", "message_id", "<1@example.org>")
+	for domain, want := range map[string]string{"bücher.test": "from to", "xn--bcher-kva.test": "from to", "example.org": "from to", "x.test": "to", "ample.org": ""} {
+		if got, _ := search(t, l, Query{Name: domain, Also: []string{"@" + domain}}); strings.Join(got, " ") != want {
+			t.Errorf("%s: got %q, want %q", domain, got, want)
+		}
+	}
+}

@@ -7,12 +7,15 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/textclean"
 )
 
 const (
-	day          = 24 * time.Hour
-	week         = 7 * day
-	maxRetention = 100 * 365 * day
+	day  = 24 * time.Hour
+	week = 7 * day
+
+	// MaxRetention is the longest period in a Retention.
+	MaxRetention = 100 * 365 * day
 )
 
 // A Retention says which runs to keep, by their age. The latest run is always kept.
@@ -47,11 +50,11 @@ func parseAge(text string) (time.Duration, bool) {
 	for suffix, unit := range map[string]time.Duration{"d": day, "w": week, "y": 365 * day} {
 		if digits, ok := strings.CutSuffix(text, suffix); ok {
 			n, err := strconv.ParseUint(digits, 10, 32)
-			return time.Duration(n) * unit, err == nil && time.Duration(n) <= maxRetention/unit
+			return time.Duration(n) * unit, err == nil && time.Duration(n) <= MaxRetention/unit
 		}
 	}
 	d, err := time.ParseDuration(text)
-	return d, err == nil && d >= 0 && d <= maxRetention
+	return d, err == nil && d >= 0 && d <= MaxRetention
 }
 
 func formatAge(d time.Duration) string {
@@ -76,6 +79,45 @@ func (r Retention) String() string {
 		text += ",weekly=" + formatAge(r.Weekly)
 	}
 	return text
+}
+
+// Describe returns the rules in words, such as "every backup for 2 days, one per day for 30 days".
+func (r Retention) Describe() string {
+	var rules []string
+	add := func(which string, age time.Duration) {
+		if n, unit := SplitAge(age); n > 0 {
+			rules = append(rules, which+" for "+textclean.Plural(n, unit.Name))
+		}
+	}
+	add("every backup", r.All)
+	add("one per day", r.Daily)
+	add("one per week", r.Weekly)
+	if rules == nil {
+		return "only the latest backup"
+	}
+	return strings.Join(rules, ", ")
+}
+
+// An AgeUnit is a unit in which people state a retention period.
+type AgeUnit struct {
+	Name   string // in the singular
+	Length time.Duration
+}
+
+// AgeUnits returns all units, the shortest first.
+func AgeUnits() []AgeUnit {
+	return []AgeUnit{{"second", time.Second}, {"minute", time.Minute}, {"hour", time.Hour}, {"day", day}, {"week", week}, {"year", 365 * day}}
+}
+
+// SplitAge expresses a period, rounded up to seconds, in the longest unit that divides it. 0 is in days.
+func SplitAge(age time.Duration) (n int64, unit AgeUnit) {
+	age = (age + time.Second - 1).Truncate(time.Second)
+	for _, u := range AgeUnits() {
+		if age%u.Length == 0 && (age > 0 || u.Length == day) {
+			unit = u
+		}
+	}
+	return int64(age / unit.Length), unit
 }
 
 // keeps reports whether to keep a run, given the start of the run that followed it.

@@ -10,6 +10,7 @@ const (
 	BackupShow     = "backup.show"     // Empty → BackupStatus
 	BackupClusters = "backup.clusters" // Empty → []string: the IDs of the cluster and its ancestors, latest first
 	BackupSet      = "backup.set"      // BackupRequest → BackupStatus
+	BackupStart    = "backup.start"    // Empty → BackupStatus
 	BackupKeys     = "backup.keys"     // Empty → BackupSecrets
 	BackupBegin    = "backup.begin"    // Empty → Done, if the cluster can be backed up
 	BackupReport   = "backup.report"   // BackupOutcome → Done
@@ -125,6 +126,7 @@ type BackupStatus struct {
 
 	RunningOn string     `json:"running_on,omitempty"` // host name of the node with a scheduled run in progress
 	Next      *time.Time `json:"next,omitempty"`       // in the past if a run is due
+	Requested *time.Time `json:"requested,omitempty"`  // when BackupStart asked for a run that has not completed yet
 	Missed    int64      `json:"missed_runs"`          // since the last scheduled run that completed
 	Problems  []string   `json:"problems,omitempty"`
 }

@@ -20,6 +20,7 @@ const (
 	lastFailure   record[admin.BackupOutcome] = "backup.failure"
 	lastScheduled record[scheduledRun]        = "backup.scheduled"
 	running       record[claim]               = "backup.running"
+	requested     record[request]             = "backup.requested"
 )
 
 // A scheduledRun is a completed run of the schedule. Manual runs do not postpone the schedule, so
@@ -29,6 +30,7 @@ type scheduledRun struct {
 	Node       covey.NodeID `json:"node"`
 	Hostname   string       `json:"hostname"`
 	Finished   time.Time    `json:"finished"`
+	Request    string       `json:"request,omitempty"` // the ID of the latest request when the run started
 }
 
 // A claim announces that a node is making a scheduled run.

@@ -22,12 +22,13 @@ const maxLoggedLost = 20
 
 // A job is one attempt at a scheduled run, followed by a verification and a prune.
 type job struct {
-	s      *Service
-	set    *setting
-	cancel context.CancelCauseFunc
-	locked atomic.Bool   // the run has made progress, so it holds the repository's lock
-	active atomic.Bool   // the store or the cluster has responded since the scheduler last checked
-	done   chan struct{} // closed when the job has ended
+	s       *Service
+	set     *setting
+	request string // the ID of the latest request when it started
+	cancel  context.CancelCauseFunc
+	locked  atomic.Bool   // the run has made progress, so it holds the repository's lock
+	active  atomic.Bool   // the store or the cluster has responded since the scheduler last checked
+	done    chan struct{} // closed when the job has ended
 
 	lastActive time.Time // used only by the scheduler
 
@@ -50,7 +51,7 @@ func (e openError) Unwrap() error { return e.error }
 
 func (s *Service) start(ctx context.Context, set *setting, r rest) *job {
 	runCtx, cancel := context.WithCancelCause(ctx)
-	j := &job{s: s, set: set, cancel: cancel, done: make(chan struct{}), lastActive: s.cfg.Now(), rest: r}
+	j := &job{s: s, set: set, request: s.lastRequest().ID, cancel: cancel, done: make(chan struct{}), lastActive: s.cfg.Now(), rest: r}
 	go func() {
 		defer close(j.done)
 		defer cancel(nil)
@@ -142,7 +143,7 @@ func (j *job) run(ctx context.Context) error {
 	}
 	writeCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	if err := lastScheduled.store(writeCtx, s, &scheduledRun{j.set.Repository, s.cfg.Node, s.cfg.Hostname, outcome.Finished}); err != nil {
+	if err := lastScheduled.store(writeCtx, s, &scheduledRun{j.set.Repository, s.cfg.Node, s.cfg.Hostname, outcome.Finished, j.request}); err != nil {
 		return fmt.Errorf("record run %s: %w", info.ID, err)
 	}
 	// Verifying first lets the prune spare the newest intact run.

@@ -37,6 +37,7 @@ type scheduler struct {
 	retryDelay time.Duration // 0 unless the last attempt failed
 	retryAt    time.Time
 	failedWith time.Time // Since of the setting that the last attempt used
+	failedFor  string    // the ID of the latest request at the last attempt
 	rest       rest
 }
 
@@ -113,7 +114,7 @@ func (s *scheduler) supervise(ctx context.Context, set *setting) bool {
 		s.retryDelay, s.retryAt = 0, time.Time{}
 	} else {
 		s.retryDelay = min(max(2*s.retryDelay, minRetry), max(j.set.interval(), minRetry), maxRetry)
-		s.retryAt, s.failedWith = now.Add(s.retryDelay), j.set.Since
+		s.retryAt, s.failedWith, s.failedFor = now.Add(s.retryDelay), j.set.Since, j.request
 	}
 	return false
 }
@@ -134,14 +135,14 @@ func (s *Service) claim(ctx context.Context) error {
 // myTurn reports whether a run is due and this node should attempt it now.
 func (s *scheduler) myTurn(set *setting) bool {
 	now := s.cfg.Now()
-	if !s.active(set) || now.Before(s.nextRun(set)) || s.liveClaim() != nil {
+	if !s.active(set) || now.Before(s.nextRun(set)) && s.pendingRequest() == nil || s.liveClaim() != nil {
 		s.dueSince = time.Time{}
 		return false
 	}
 	if s.dueSince.IsZero() {
 		s.dueSince = now
 	}
-	if now.Before(s.retryAt) && set.Since.Equal(s.failedWith) {
+	if now.Before(s.retryAt) && set.Since.Equal(s.failedWith) && s.lastRequest().ID == s.failedFor {
 		return false
 	}
 	home, _ := s.homeNode(set)

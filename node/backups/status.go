@@ -36,6 +36,7 @@ func (s *Service) Status() admin.BackupStatus {
 		return status
 	}
 	status.State, status.Next = admin.BackupOn, new(s.nextRun(set))
+	status.Requested = s.pendingRequest()
 	f, last := status.LastFailure, s.previousRun(set)
 	status.Failing = f != nil && f.Scheduled && f.Finished.After(set.Since) && (last == nil || !f.Finished.Before(last.Finished))
 	c := s.liveClaim()

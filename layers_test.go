@@ -74,6 +74,7 @@ var layers = map[string]int{
 	"node/maillog":             8,
 	"node/folder":              8,
 	"node/internal":            8,
+	"internal/audittext":       9,
 	"internal/importer":        9,
 	"node/userfile":            9,
 	"node/doctor":              9,

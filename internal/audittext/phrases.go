@@ -1,0 +1,138 @@
+package audittext
+
+import "slices"
+
+// A phrase describes an operation.
+type phrase struct {
+	// when is the name of the operation. "NAME FIELD" also requires a field in the request, and
+	// "NAME FIELD=VALUE" a value.
+	when string
+
+	// text starts with a verb in the infinitive; see pastTense. {target} is the entry's target, and any
+	// other placeholder is a field of the request. Unused fields are appended as details.
+	text string
+}
+
+// phrases returns all phrases. The first one that applies is used.
+func phrases() []phrase { return slices.Concat(accountPhrases(), mailPhrases(), clusterPhrases()) }
+
+func accountPhrases() []phrase {
+	return []phrase{
+		{"domain.add", "add the domain {target}"},
+		{"domain.remove", "remove the domain {target}"},
+		{"domain.require two_factor=true", "require two-factor authentication in {target}"},
+		{"domain.require", "make two-factor authentication optional in {target}"},
+		{"key.import", "import a DKIM key for {target}"},
+		{"key.rotate", "create a new DKIM key for {target}"},
+		{"key.remove", "remove the DKIM key {selector} of {target}"},
+
+		{"user.add", "create the account {target}"},
+		{"user.set password", "change the password of {target}"},
+		{"user.set hash", "change the password of {target}"},
+		{"user.set disabled=true", "disable the account {target}"},
+		{"user.set disabled=false", "enable the account {target}"},
+		{"user.set noSecondFactor=true", "turn off two-factor authentication for {target}"},
+		{"user.set noAppPasswords=true", "remove the app passwords of {target}"},
+		{"user.set noFilters=true", "turn off the filters of {target}"},
+		{"user.set", "change the account {target}"},
+		{"user.remove", "remove the account {target}"},
+		{"user.import", "import {accounts|accounts}"},
+		{"user.logout", "log {target} out everywhere"},
+		{"user.secure", "secure the account {target}"},
+		{"user.unblock", "allow {target} to log in again"},
+		{"user.share read_only=true", "give {delegate} read-only access to the mailbox {target}"},
+		{"user.share", "give {delegate} full access to the mailbox {target}"},
+		{"user.unshare", "remove the access of {delegate} to the mailbox {target}"},
+		{"user.purge", "delete the removed account {target} permanently"},
+		{"user.revive", "recover the removed account {target}"},
+		{"user.move", "move the account {target} to shard {shard}"},
+		{"user.rename", "change the address of {target} to {to}"},
+		{"user.restore", "restore the account {target} from a backup"},
+		{"user.link", "link {target} to single sign-on"},
+		{"user.unlink", "unlink {target} from single sign-on"},
+
+		{"alias.add", "create the alias {target}"},
+		{"alias.set", "change the alias {target}"},
+		{"alias.members.add", "add {targets} to {target}"},
+		{"alias.members.remove", "remove {targets} from {target}"},
+		{"alias.remove", "remove the alias {target}"},
+
+		{"oidc.set", "configure single sign-on with {issuer|the same provider}"},
+		{"oidc.remove", "turn off single sign-on"},
+		{"accounts.set", "change the SQL or LDAP account source"},
+		{"role.set", "give {target} the role {role}"},
+		{"role.remove", "remove the role of {target}"},
+		{"token.create", "create the API token {target}"},
+		{"token.revoke", "revoke the API token {target}"},
+		{"console.login", "log in to the console"},
+		{"console.two-factor", "set up two-factor authentication"},
+	}
+}
+
+func mailPhrases() []phrase {
+	return []phrase{
+		{"undelete", "recover deleted mail of {target}"},
+		{"deleted.purge", "purge the deleted mail of {target|all accounts}"},
+		{"deleted.purge-early", "purge deleted mail early to free disk space"},
+		{"mail.write", "import or restore mail"},
+
+		{"spam.train", "train the spam filter on the mail of {target}"},
+		{"spam.learn", "train the spam filter on the mail of {target|all accounts}"},
+		{"spam.reset", "reset the spam filter of {target|the cluster}"},
+		{"junk.set-list list=allow", "allow mail from {senders} for {target|all accounts}"},
+		{"junk.set-list list=block", "block mail from {senders} for {target|all accounts}"},
+		{"junk.set-list", "remove {senders} from the allowed and blocked senders of {target|the cluster}"},
+		{"junk.filing", "set the filing of spam for {target} to {filing}"},
+		{"junk.exempt", "add a DMARC exception for {target}"},
+		{"junk.unexempt", "remove a DMARC exception for {target}"},
+
+		{"queue.hold hold=true", "hold all outbound mail"},
+		{"queue.hold", "resume outbound mail"},
+		{"queue.replies", "change the rules for the replies of remote servers"},
+		{"queue.mail.retry change", "retry queued messages"},
+		{"queue.mail.hold change", "hold queued messages"},
+		{"queue.mail.release change", "release queued messages"},
+		{"queue.mail.bounce change", "bounce queued messages"},
+		{"queue.mail.drop change", "delete queued messages without a bounce"},
+		{"queue.mail.withdraw change", "withdraw queued messages"},
+		{"sending.hold", "hold the outbound mail of {target}"},
+		{"sending.release", "release the outbound mail of {target}"},
+		{"sending.remove", "delete the held mail of {target}"},
+		{"sending.set-limits", "change the sending limits of {target}"},
+	}
+}
+
+func clusterPhrases() []phrase {
+	return []phrase{
+		{"backup.set state=paused", "pause scheduled backups"},
+		{"backup.set state=on", "turn on scheduled backups"},
+		{"backup.set state=off", "turn off scheduled backups"},
+		{"backup.set", "change the backup schedule"},
+		{"backup.start", "request a backup"},
+		{"backup.keys", "read the backup key"},
+		{"backup.report verification", "record the result of verifying the backups"},
+		{"backup.report", "record the result of a backup"},
+		{"backup.restore dry_run=true", "preview restoring the mail of {target} from backup {run}"},
+		{"backup.restore", "restore the mail of {target} from backup {run}"},
+		{"directory.dump", "read all accounts and settings"},
+
+		{"node.drain undo=true", "return node {target} to service"},
+		{"node.drain", "drain node {target}"},
+		{"node.remove", "remove node {target}"},
+		{"node.replace", "replace node {target} with {by|another node}"},
+		{"node.giveup", "give up the replicas on node {target}"},
+		{"cluster.set", "change the cluster settings"},
+		{"cluster.switch", "make {target|the standby} the main node"},
+		{"cluster.pair", "form a pair with {target|this node} as the main node"},
+		{"cluster.recover", "recover the cluster"},
+		{"cluster.renew", "renew the UIDVALIDITY of all folders"},
+		{"cluster.restored", "mark the cluster as restored"},
+		{"rebalance.start", "start rebalancing the shards"},
+		{"rebalance.stop", "stop rebalancing the shards"},
+		{"compact.start erase=true", "start erasing purged mail on {target|all nodes}"},
+		{"compact.start", "start compacting the logs on {target|all nodes}"},
+		{"compact.stop", "stop compacting the logs on {target|all nodes}"},
+		{"shard.recreate", "recreate shard {shard}"},
+		{"secret.rotate", "rotate the cluster secret"},
+	}
+}

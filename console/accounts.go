@@ -21,16 +21,6 @@ func accountURL(tab, address string) string { return link("/accounts/"+tab, "add
 // nameField is the profile field that holds the person's name.
 const nameField = "name"
 
-func userAddress(u admin.User) string { return u.Address }
-
-func (v *request) showAccounts() error {
-	page, err := loadList(v, ops.UserList, "/accounts", userAddress)
-	if err != nil {
-		return err
-	}
-	return v.show("accounts", "Accounts", page)
-}
-
 func (v *request) showNewAccount() error { return v.show("account-new", "New account", nil) }
 
 func (v *request) addAccount() error {
@@ -39,7 +29,7 @@ func (v *request) addAccount() error {
 		return err
 	}
 	password, generated := v.newPassword()
-	u, err := call(v, ops.UserAdd, admin.UserRequest{Address: v.field("address"), Password: &password, Quota: &quota})
+	u, err := call(v, ops.UserAdd, admin.UserRequest{Address: v.newAddress(), Password: &password, Quota: &quota})
 	if err != nil {
 		return err
 	}

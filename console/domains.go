@@ -23,10 +23,16 @@ func (v *request) showDomains() error {
 	page := struct {
 		listPage[admin.Domain]
 		Searchable bool
+		Targets    []string // the domains that a new one can be an alias for
 	}{Searchable: len(all) > pageSize/5}
 	query, after, next := v.searchPrefix(), v.cursor(), ""
 	query = v.s.cfg.Control.DomainName(query)
 	slices.SortFunc(all, func(a, b admin.Domain) int { return strings.Compare(a.Name, b.Name) })
+	for _, d := range all {
+		if d.AliasOf == "" {
+			page.Targets = append(page.Targets, d.Name)
+		}
+	}
 	page.Rows = slices.DeleteFunc(all, func(d admin.Domain) bool { return d.Name <= after || !strings.Contains(d.Name, query) })
 	if len(page.Rows) > pageSize {
 		page.Rows = page.Rows[:pageSize]
@@ -44,8 +50,18 @@ func (v *request) addDomain() error {
 	if _, err := call(v, ops.DomainAdd, admin.Name{Name: name}); err != nil {
 		return err
 	}
+	added := " was added"
+	if target := v.field("alias_of"); target != "" {
+		if _, err := call(v, ops.AliasAdd, admin.Alias{Address: "@" + name, Targets: []string{"@" + target}}); err != nil {
+			if _, undoErr := call(v, ops.DomainRemove, admin.Name{Name: name}); undoErr != nil {
+				return v.done(domainURL(name), name+" was added, but not as an alias: "+v.explain(err).Text)
+			}
+			return err
+		}
+		added += " as an alias of " + target
+	}
 	v.awaitKey(name)
-	return v.done(domainURL(name), name+" was added. Publish the DNS records below to receive its mail.")
+	return v.done(domainURL(name), name+added+". Publish the DNS records below to receive its mail.")
 }
 
 // awaitKey gives the cluster time to generate a new domain's DKIM key, so that the first list of DNS

@@ -20,22 +20,32 @@ func (v *request) exportAccounts() error {
 		return strconv.FormatInt(n, 10)
 	}
 	header := []string{"address", "disabled", "quota_bytes", "used_bytes", "messages", "created", "name"}
-	return exportCSV(v, ops.UserList, "accounts.csv", header, func(u admin.User) []string {
+	read := func(after string) ([]admin.UserMatch, string, error) {
+		found, err := call(v, ops.UserSearch, admin.SearchRequest{Text: v.field("q"), After: after})
+		return found.Users, found.Next, err
+	}
+	return exportCSV(v, read, "accounts.csv", header, func(u admin.UserMatch) []string {
 		return []string{u.Address, strconv.FormatBool(u.Disabled), known(u.Quota), known(u.Bytes), known(u.Messages), u.Created.UTC().Format(time.RFC3339), u.Info[nameField]}
 	})
 }
 
 func (v *request) exportAliases() error {
-	return exportCSV(v, ops.AliasList, "aliases.csv", []string{"address", "targets", "list", "members_only"}, func(a admin.Alias) []string {
+	read := func(after string) ([]admin.Alias, string, error) {
+		list, err := call(v, ops.AliasList, admin.Page{Prefix: v.searchPrefix(), After: after})
+		if len(list) == 0 {
+			return nil, "", err
+		}
+		return list, list[len(list)-1].Address, err
+	}
+	return exportCSV(v, read, "aliases.csv", []string{"address", "targets", "list", "members_only"}, func(a admin.Alias) []string {
 		return []string{a.Address, strings.Join(a.Targets, " "), strconv.FormatBool(isTrue(a.List)), strconv.FormatBool(isTrue(a.MembersOnly))}
 	})
 }
 
-// exportCSV sends all matches of the current search as a download, reading one page at a time. The
-// first cell of a row must be the address.
-func exportCSV[T any](v *request, op ops.Op[admin.Page, []T], file string, header []string, row func(T) []string) error {
-	req := admin.Page{Prefix: v.searchPrefix(), Names: true}
-	page, err := call(v, op, req)
+// exportCSV sends a list as a download. read returns the page after a cursor, and the cursor of the next
+// page, which is empty at the end.
+func exportCSV[T any](v *request, read func(after string) ([]T, string, error), file string, header []string, row func(T) []string) error {
+	page, next, err := read("")
 	if err != nil {
 		return err
 	}
@@ -44,16 +54,18 @@ func exportCSV[T any](v *request, op ops.Op[admin.Page, []T], file string, heade
 	out := csv.NewWriter(v.w)
 	out.UseCRLF = true
 	_ = out.Write(header) // out.Error reports a failed write
-	for len(page) > 0 && out.Error() == nil {
+	for out.Error() == nil {
 		for _, item := range page {
 			cells := row(item)
-			req.After = cells[0]
 			for i := range cells {
 				cells[i] = spreadsheetText(cells[i])
 			}
 			_ = out.Write(cells)
 		}
-		if page, err = call(v, op, req); err != nil {
+		if next == "" {
+			break
+		}
+		if page, next, err = read(next); err != nil {
 			v.s.log.Warn("export failed", "file", file, "err", err)
 			panic(http.ErrAbortHandler) // the browser must not mistake a part of the list for all of it
 		}

@@ -38,7 +38,7 @@ type listPage[T any] struct {
 	Rows []T
 }
 
-// loadList fetches the requested page of accounts or aliases.
+// loadList fetches the requested page of a list.
 func loadList[T any](v *request, op ops.Op[admin.Page, []T], path string, address func(T) string) (page listPage[T], err error) {
 	page.Rows, err = call(v, op, admin.Page{Prefix: v.searchPrefix(), After: v.cursor(), Limit: pageSize + 1, Names: true})
 	next := ""

@@ -28,7 +28,7 @@ func newRenderer(now func() time.Time) (*renderer, error) {
 	if err != nil {
 		return nil, err
 	}
-	base, err := webui.Templates(assets).Funcs(templateFuncs(now)).ParseFS(files, "pages/base.html", "pages/parts.html", "pages/spam-parts.html")
+	base, err := webui.Templates(assets).Funcs(templateFuncs(now)).ParseFS(files, "pages/base.html", "pages/parts.html", "pages/account-parts.html", "pages/spam-parts.html")
 	if err != nil {
 		return nil, fmt.Errorf("parse shared templates: %w", err)
 	}

@@ -75,7 +75,9 @@ func routes() []route {
 		post("/domains/keys/rotate", admin.KeyRotate, r.rotateKey, r.showDomain),
 		post("/domains/keys/remove", admin.KeyRemove, r.removeKey, r.showDomain),
 
-		get("/accounts", admin.UserList, r.showAccounts),
+		get("/accounts", admin.UserSearch, r.showAccounts),
+		get("/accounts/suggest", admin.UserSearch, r.suggestAccounts),
+		post("/accounts/bulk", admin.UserBulk, r.changeAccounts, r.showBulkForm),
 		get("/accounts/export", admin.UserList, r.exportAccounts),
 		get("/accounts/new", admin.UserAdd, r.showNewAccount),
 		post("/accounts/new", admin.UserAdd, r.addAccount, r.showNewAccount),

@@ -24,6 +24,9 @@ func loadShares(v *request, address string) (s accountShares, _ error) {
 }
 
 func shareMailbox(v *request) error {
+	if asked, err := v.pick("delegate", accountURL("show", v.field("address"))); asked || err != nil {
+		return err
+	}
 	s, err := call(v, ops.UserShare, admin.Share{
 		Address: v.field("address"), Delegate: v.field("delegate"), ReadOnly: v.field("access") != "full", SendAs: v.checked("send_as"),
 	})

@@ -354,6 +354,7 @@ func (f *tenants) cases() map[string][]roleCase {
 func (f *tenants) protectionCases() map[string][]roleCase {
 	n, name := f.n, func(s string) admin.Name { return admin.Name{Name: s} }
 	foreign, byID, admins := []string{rivalUser, "ANN@Rival.Example", "nobody@" + rival}, []string{f.id(rivalUser), f.id(rivalRemoved)}, []string{boss}
+	search := requests[admin.SearchRequest, admin.SearchResult]{n}
 	return map[string][]roleCase{
 		admin.SendingHeld:    requests[admin.Empty, []admin.AccountHold]{n}.allow(`"held@example.org"`, admin.Empty{}),
 		admin.SendingHold:    named[admin.Done](f, func(s string) admin.HoldAccountRequest { return admin.HoldAccountRequest{Address: s} }, "spare@example.org", foreign, byID, admins),
@@ -361,6 +362,11 @@ func (f *tenants) protectionCases() map[string][]roleCase {
 		admin.SendingRelease: named[admin.HeldMail](f, name, "spare@example.org", foreign, byID, admins),
 		admin.SendingRemove:  named[admin.HeldMail](f, name, "held@example.org", foreign, byID, admins),
 		admin.SendingShow:    append(requests[admin.Name, admin.Sending]{n}.deny(name("unknown.example")), named[admin.Sending](f, name, aliceAddr, foreign, byID)...),
+
+		admin.UserSearch: slices.Concat(search.allow(aliceAddr, admin.SearchRequest{Logins: true}, admin.SearchRequest{Text: "a", Domains: []string{rival}}),
+			search.allow(`"users":[]`, admin.SearchRequest{Text: "ann"}, admin.SearchRequest{Text: rival}, admin.SearchRequest{After: "z@example.org"})),
+		// The outcomes repeat the addresses, so TestBulkChangesHonorRoles has those of the other domain.
+		admin.UserBulk: requests[admin.BulkRequest, []admin.BulkOutcome]{n}.allow("only an operator", admin.BulkRequest{Action: admin.BulkRemove, Accounts: []admin.BulkAccount{{Address: boss}}}),
 
 		admin.UserReview: named[admin.Review](f, name, bobAddr, foreign, admins),
 		admin.UserSecure: append(
@@ -491,7 +497,7 @@ func (f *tenants) checkReadOnly(ctx context.Context) {
 	want := []string{
 		admin.AliasList, admin.AliasShow, admin.AliasesTo, admin.AuditList, admin.DeletedAccounts, admin.DeletedList, admin.DomainDNS, admin.DomainList,
 		admin.DiagnoseDomains, admin.StatsHistory, admin.NodeHealth, admin.JunkExceptions, admin.JunkList, admin.KeyList, admin.QueueList, admin.RoleList, admin.SpamStatus, admin.Trace,
-		admin.FindAccount, admin.UserList, admin.UserRemoved, admin.UserSessions, admin.UserShares, admin.UserShow,
+		admin.FindAccount, admin.UserList, admin.UserSearch, admin.UserRemoved, admin.UserSessions, admin.UserShares, admin.UserShow,
 		admin.SendingHeld, admin.SendingLimits, admin.SendingShow,
 	}
 	for _, name := range f.n.control.Operations() {

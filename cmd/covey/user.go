@@ -16,9 +16,10 @@ import (
 
 type userCmd struct {
 	Add      userAddCmd      `cmd:"" help:"Create an account. The command prompts for the password, or reads it from standard input."`
-	List     userListCmd     `cmd:"" help:"List accounts."`
+	List     userListCmd     `cmd:"" help:"List accounts, or search them by name."`
 	Show     userShowCmd     `cmd:"" help:"Show one account."`
 	Set      userSetCmd      `cmd:"" help:"Change an account's quota, profile or login settings."`
+	Bulk     userBulkCmd     `cmd:"" help:"Disable, enable, log out or remove several accounts, or set their quota. Shows the result for each, and fails if any of them failed."`
 	Sessions userSessionsCmd `cmd:"" help:"Show an account's open sessions, past logins and failed logins."`
 	Logout   userLogoutCmd   `cmd:"" help:"Log an account out of all sessions on all nodes."`
 	Secure   userSecureCmd   `cmd:"" help:"Lock a thief out of an account. Shows its recent logins and settings, ends its sessions, resets its password, holds its outbound mail, and turns off app passwords, single sign-on links, forwarding, filters and scripts."`
@@ -254,20 +255,29 @@ type userListCmd struct {
 	Prefix string `arg:"" optional:"" help:"Show only addresses that start with this text. If it is one of your domains, show the addresses in that domain."`
 	Sort   string `help:"Sort by address, size or messages. When sorting by size or messages, the largest accounts come first." enum:"address,size,messages" default:"address"`
 
-	Removed bool `help:"List the removed accounts that can still be recovered, in the order of their removal."`
+	Search  *string `help:"Show the accounts that have these words in their name or address, ignoring case and accents, with their last login and two-factor status. An empty text matches all accounts." placeholder:"TEXT"`
+	Removed bool    `help:"List the removed accounts that can still be recovered, in the order of their removal."`
 }
 
 func (c *userListCmd) Run(ctx context.Context, io stdio) error {
+	if c.Search != nil {
+		return c.search(ctx, io)
+	}
 	if c.Removed {
 		return c.listRemoved(ctx, io)
 	}
 	return listing[admin.User]{
 		op: ops.UserList, name: func(u admin.User) string { return u.Address }, heading: userColumns, rows: userRows,
-		order: map[string]func(a, b admin.User) int{
-			"size":     func(a, b admin.User) int { return cmp.Compare(b.Bytes, a.Bytes) },
-			"messages": func(a, b admin.User) int { return cmp.Compare(b.Messages, a.Messages) },
-		}[c.Sort],
+		order: c.order(),
 	}.print(ctx, io, c.dataFlags, c.Prefix)
+}
+
+// order returns the comparison for --sort, or nil for the node's own order.
+func (c *userListCmd) order() func(a, b admin.User) int {
+	return map[string]func(a, b admin.User) int{
+		"size":     func(a, b admin.User) int { return cmp.Compare(b.Bytes, a.Bytes) },
+		"messages": func(a, b admin.User) int { return cmp.Compare(b.Messages, a.Messages) },
+	}[c.Sort]
 }
 
 const userColumns = "address shard messages size quota login node"
@@ -275,28 +285,35 @@ const userColumns = "address shard messages size quota login node"
 func userRows(list []admin.User) [][]string {
 	rows := make([][]string, len(list))
 	for i, u := range list {
-		login, messages, bytes := "yes", "?", "?" // unknown while the shard is unreachable
-		if u.Messages >= 0 {
-			messages, bytes = strconv.FormatInt(u.Messages, 10), formatSize(u.Bytes)
-		}
-		if u.Migrating {
-			login = "migrating"
-		}
-		if u.Blocked != "" {
-			login = "blocked"
-		}
-		if u.Disabled {
-			login = "no"
-		}
-		if u.Origin == "withdrawn" {
-			login = u.Origin
-		}
+		messages, bytes := usageCells(u)
 		rows[i] = []string{
-			u.Address, strconv.FormatUint(uint64(u.Shard), 10), messages, bytes, settings.FormatQuota(u.Quota), login,
+			u.Address, strconv.FormatUint(uint64(u.Shard), 10), messages, bytes, settings.FormatQuota(u.Quota), loginCell(u),
 			orDash(cmp.Or(u.Host, u.Leader)),
 		}
 	}
 	return rows
+}
+
+func usageCells(u admin.User) (messages, bytes string) {
+	if u.Messages < 0 { // unknown while the shard is unreachable
+		return "?", "?"
+	}
+	return strconv.FormatInt(u.Messages, 10), formatSize(u.Bytes)
+}
+
+// loginCell says whether an account can log in, or why not.
+func loginCell(u admin.User) string {
+	switch {
+	case u.Origin == "withdrawn":
+		return u.Origin
+	case u.Disabled:
+		return "no"
+	case u.Blocked != "":
+		return "blocked"
+	case u.Migrating:
+		return "migrating"
+	}
+	return "yes"
 }
 
 // warnQuota warns about a tiny quota, which usually means that the unit was left out.

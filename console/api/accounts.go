@@ -16,7 +16,8 @@ import (
 )
 
 func (s *Server) addAccounts() {
-	handle(s, route{pattern: "GET /accounts", id: "list_accounts", summary: "List accounts by domain and name", needs: admin.UserList}, s.listAccounts)
+	handle(s, route{pattern: "GET /accounts", id: "list_accounts", summary: "List or search accounts, by domain and name", needs: admin.UserList}, s.listAccounts)
+	handle(s, route{pattern: "POST /accounts/bulk", id: "change_accounts", summary: "Apply an action to several accounts, with a result for each", needs: admin.UserBulk}, s.changeAccounts)
 	handle(s, route{pattern: "POST /accounts", id: "create_account", summary: "Create an account", needs: admin.UserAdd, status: http.StatusCreated}, s.createAccount)
 	handle(s, route{pattern: "GET /accounts/{address}", id: "get_account", summary: "Show an account", needs: admin.UserShow}, s.getAccount)
 	handle(s, route{pattern: "PATCH /accounts/{address}", id: "update_account", summary: "Change an account", needs: admin.UserSet}, s.updateAccount)
@@ -41,10 +42,12 @@ type account struct {
 	Role       string    `json:"role,omitempty" enum:"operator,domain-admin,read-only"`
 	CreatedAt  time.Time `json:"created_at"`
 
-	Profile      map[string]string `json:"profile,omitempty" doc:"Fields such as name and phone. Not in lists."`
+	LastLoginAt time.Time `json:"last_login_at,omitzero" doc:"Only in lists with details. Absent if the login history, which covers 30 days, has none."`
+
+	Profile      map[string]string `json:"profile,omitempty" doc:"Fields such as name and phone. Lists with details have only the name, and other lists nothing."`
 	Forwarding   *forwarding       `json:"forwarding,omitempty" doc:"Not in lists."`
 	Blocked      string            `json:"blocked,omitempty" enum:"incomplete,password" doc:"Logins are blocked until securing the account completes, or until its password is changed in SQL or LDAP and it is unblocked."`
-	TwoFactor    bool              `json:"two_factor,omitempty" doc:"Not in lists."`
+	TwoFactor    bool              `json:"two_factor,omitempty" doc:"In lists, only with details."`
 	AppPasswords []string          `json:"app_passwords,omitempty" doc:"Their names. Not in lists."`
 }
 
@@ -80,10 +83,6 @@ type addressPath struct {
 type addressInput[T any] struct {
 	Address string `path:"address"`
 	Body    T
-}
-
-func (s *Server) listAccounts(ctx context.Context, in *searchInput) (*response[page[account]], error) {
-	return search(ctx, s, ops.UserList, in, func(u admin.User) (account, string) { return accountOf(u), u.Address })
 }
 
 type newAccount struct {

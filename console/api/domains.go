@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -69,7 +70,8 @@ func (s *Server) getDomain(ctx context.Context, in *domainPath) (*response[domai
 }
 
 type newDomain struct {
-	Name string `json:"name"`
+	Name    string `json:"name"`
+	AliasOf string `json:"alias_of,omitempty" doc:"Makes every address in this existing domain also work in the new one."`
 }
 
 func (s *Server) createDomain(ctx context.Context, in *struct{ Body newDomain }) (*created[domain], error) {
@@ -77,6 +79,13 @@ func (s *Server) createDomain(ctx context.Context, in *struct{ Body newDomain })
 		return nil, err
 	}
 	d := domain{Name: s.cfg.Control.DomainName(in.Body.Name)}
+	if target := in.Body.AliasOf; target != "" {
+		if _, err := call(ctx, s, ops.AliasAdd, admin.Alias{Address: "@" + d.Name, Targets: []string{"@" + target}}); err != nil {
+			_, undoErr := call(ctx, s, ops.DomainRemove, admin.Name{Name: d.Name})
+			return nil, cmp.Or(undoErr, err)
+		}
+		d.AliasOf, d.Aliases = s.cfg.Control.DomainName(target), 1
+	}
 	return &created[domain]{location("/domains", d.Name), d}, nil
 }
 

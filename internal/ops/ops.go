@@ -34,6 +34,8 @@ const (
 	UserRemove         Op[admin.Name, admin.Removed]                  = admin.UserRemove
 	UserShow           Op[admin.Name, admin.User]                     = admin.UserShow
 	UserList           Op[admin.Page, []admin.User]                   = admin.UserList
+	UserSearch         Op[admin.SearchRequest, admin.SearchResult]    = admin.UserSearch
+	UserBulk           Op[admin.BulkRequest, []admin.BulkOutcome]     = admin.UserBulk
 	UserInShard        Op[admin.ShardPage, []admin.User]              = admin.UserInShard
 	UserImport         Op[admin.ImportRequest, admin.ImportResult]    = admin.UserImport
 	UserSessions       Op[admin.SessionsRequest, admin.Sessions]      = admin.UserSessions

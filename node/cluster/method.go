@@ -42,6 +42,7 @@ const (
 	MethodCatchUp                                          // shard → empty, once the node has applied what the shard has committed
 	MethodRejoin                                           // before joining: see rejoin.Server.Serve
 	MethodDiskUsage                                        // empty → the node's admin.DiskUsage, as JSON
+	MethodLastLogins                                       // accounts → the time of their last logins on the node, as JSON
 	MethodFetch           = peer.FirstBulk                 // a chunk of a snapshot
 	MethodPart            = peer.FirstBulk + 1             // partRequest → one storage chunk of a message
 	MethodQuota           = peer.FirstBulk + 2             // accounts over quota; see quota.Board.Serve

@@ -30,6 +30,9 @@ const (
 	// changesOther changes something else, or returns secrets. The request is recorded first and
 	// the result afterwards.
 	changesOther
+	// combines makes changes only by running other operations as the same caller, and those are recorded.
+	// Read-only admins may not call it.
+	combines
 )
 
 // An operation is a row of the table of operations.

@@ -171,6 +171,7 @@ func New(cfg Config) *Server {
 	diskUsageMethod.Handle(s.peers, s.serveDiskUsage)
 	traceMethod.Handle(s.peers, s.serveTrace)
 	outgoingMethod.Handle(s.peers, s.localOutgoingPage)
+	lastLoginsMethod.Handle(s.peers, s.serveLastLogins)
 	sessionsMethod.Handle(s.peers, s.serveSessions)
 	endSessionMethod.Handle(s.peers, s.serveEndSession)
 	s.removals.added = make(chan struct{}, 1)

@@ -25,6 +25,8 @@ func (s *Server) addOperations() {
 	add(s, ops.UserRemove, changesDirectory, byName(s.RemoveUser), checking[admin.Removed]((*scope).changeAccount, nameOf))
 	add(s, ops.UserShow, reads, byName(s.User), showOwnUser)
 	add(s, ops.UserList, reads, s.Users, ownUsers)
+	add(s, ops.UserSearch, reads, s.searchUsers, searchOwnUsers)
+	add(s, ops.UserBulk, combines, s.changeUsers, checkedLater)
 	add(s, ops.UserInShard, readsCluster, s.UsersInShard, nil)
 	add(s, ops.UserImport, changesDirectory, s.ImportUsers, importOwnUsers)
 	add(s, ops.UserSessions, reads, s.Sessions, ownSessions)

@@ -213,8 +213,9 @@ func TestAPIErrors(t *testing.T) {
 
 // apiBodies has a valid body for each operation that needs one. All concern example.org.
 var apiBodies = map[string]string{
-	"set_share":     `{"send_as":true}`,
-	"create_domain": `{"name":"new.example"}`, "update_domain": `{"require_two_factor":true}`,
+	"change_accounts": `{"action":"disable","addresses":["u0@example.org"]}`,
+	"set_share":       `{"send_as":true}`,
+	"create_domain":   `{"name":"new.example"}`, "update_domain": `{"require_two_factor":true}`,
 	"create_account": `{"address":"new@example.org","password":"a long password"}`, "update_account": `{"disabled":true}`,
 	"set_password": `{"password":"a long password"}`, "set_role": `{"role":"operator"}`,
 	"rename_account": `{"address":"mine@other.example"}`, "move_account": `{"shard":1}`,
@@ -268,6 +269,8 @@ func TestAPIRoles(t *testing.T) {
 			switch {
 			case under("/queue/{id}"):
 				r = other.want(404, request, body)
+			case under("/accounts/bulk"): // the outcome repeats the address
+				other.want(200, request, body, `"failed":1`, "only your own domains")
 			case under("/queue/"):
 				r = other.want(200, request, body, `"messages":0`)
 			case operatorOnly || under("/admins", "/settings", "/dmarc-exceptions", "/spam") || method != "get" || strings.Contains(path, "{"):

@@ -39,6 +39,8 @@ func Decode(b []byte) (Command, error) {
 		c = r.commandV12(r.Byte())
 	case version13:
 		c = r.commandV13(r.Byte())
+	case version14:
+		c = r.commandV14(r.Byte())
 	default:
 		r.Fail("unknown command version")
 	}
@@ -59,6 +61,16 @@ func (r decoder) commandV13(typ byte) Command {
 	}
 	r.Fail("unknown command type for version 13")
 	return nil
+}
+
+func (r decoder) commandV14(typ byte) Command {
+	if typ != typeUndeleteToInbox {
+		r.Fail("unknown command type for version 14")
+		return nil
+	}
+	c := r.undelete()
+	c.KeepIdentical, c.ToInbox = true, true
+	return c
 }
 
 // A decoder reads the fields that commands have in common.

@@ -11,7 +11,7 @@ type emptyPoll struct {
 
 // emptyPolls holds an emptyPoll for each query that is polled.
 type emptyPolls struct {
-	replies, retained, retaining emptyPoll
+	replies, retained, retaining, snoozes emptyPoll
 }
 
 // poll runs a query, unless it has found nothing in the same state and at the same time. If whole

@@ -30,6 +30,7 @@ import (
 //   - Version 12 adds Filed.Actions and Rest.Original (encode_actions.go).
 //   - Version 13 adds Forward.Resolution and Forward.SenderAccount (resolution.go), and
 //     Undelete.KeepIdentical (encode_retained.go).
+//   - Version 14 adds Undelete.ToInbox (encode_retained.go).
 const (
 	version1  = 1
 	version2  = 2
@@ -44,6 +45,7 @@ const (
 	version11 = 11
 	version12 = 12
 	version13 = 13
+	version14 = 14
 )
 
 // Deliver flags. From version 2 on, they are stored in the byte after the command type.

@@ -12,6 +12,9 @@ const (
 // typeUndeleteIdentical is an Undelete with KeepIdentical, in version 13. It has the same fields.
 const typeUndeleteIdentical = 65
 
+// typeUndeleteToInbox is an Undelete with ToInbox, in version 14. It has the same fields.
+const typeUndeleteToInbox = 66
+
 // appendRetention appends the prefix that adds a Retention to a command, if it has one.
 func appendRetention(b []byte, c Command) []byte {
 	var r Retention
@@ -30,9 +33,12 @@ func appendRetention(b []byte, c Command) []byte {
 
 // encode appends the command's type and fields.
 func (c Undelete) encode(b []byte) []byte {
-	if c.KeepIdentical {
+	switch {
+	case c.ToInbox:
+		b = append(b, typeUndeleteToInbox)
+	case c.KeepIdentical:
 		b = append(b, typeUndeleteIdentical)
-	} else {
+	default:
 		b = append(b, typeUndelete)
 	}
 	b = wire.AppendUints(wire.AppendUint(b, uint64(c.Account)), c.IDs)

@@ -122,6 +122,7 @@ func samples() map[string]Command {
 		"delete-retain":      DeleteMailbox{Account: 5, Name: "a/b", Retain: Retention{Time: noon}},
 		"undelete":           Undelete{Account: 5, IDs: []uint64{1, 300}, Time: noon, Quota: 7, MaxMailboxes: 10000},
 		"undelete-identical": Undelete{Account: 5, IDs: []uint64{1, 300}, Time: noon, Quota: 7, MaxMailboxes: 10000, KeepIdentical: true},
+		"undelete-to-inbox":  Undelete{Account: 5, IDs: []uint64{1, 300}, Time: noon, Quota: 7, MaxMailboxes: 10000, KeepIdentical: true, ToInbox: true},
 		"purge":              Purge{IDs: []uint64{1, 300}},
 		"import-mailbox":     ImportMailbox{Account: 5, Name: "a/ü", Use: Sent, UIDValidity: 1<<32 - 1, UIDNext: 300, ModSeq: 1 << 40, Time: noon, Most: 1000, Replace: true},
 		"import": Import{

@@ -267,6 +267,7 @@ func (m *machine) renameTree(id covey.AccountID, from, to string) {
 		m.touch(renamed)
 		m.enterName(a, renamed)
 	}
+	m.renameSnoozeFolder(id, from, to)
 	m.t.trimFormer(id)
 	m.prune(id, parent(from))
 }

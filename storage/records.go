@@ -59,6 +59,8 @@ const (
 	ScriptRecord     // the name and checksum of a Sieve script, or which script is active
 	ScriptPartRecord // part of the source of a Sieve script
 
+	SnoozeRecord // when a snoozed message is due, or the folder of such messages; see snooze.go; since directory.LevelPeople
+
 	lastRecordKind
 )
 
@@ -129,6 +131,10 @@ type RecordReader interface {
 	// Owed returns up to limit pending vacation replies (ReplyRecords with a value) of all
 	// accounts, ordered by account and key, starting after the given account and key.
 	Owed(account covey.AccountID, key string, limit int) ([]Owed, error)
+
+	// SnoozesDue returns, in ascending order, the accounts that have a SnoozeRecord that is due at the
+	// given time. Its cost depends only on the number of such records.
+	SnoozesDue(now time.Time) ([]covey.AccountID, error)
 }
 
 // Owed is the record of a vacation reply that has not been sent yet. Its Version is the body ID of
@@ -149,6 +155,9 @@ type recordTables interface {
 	countRecords(account covey.AccountID, kind RecordKind, now int64) int
 
 	owed(after recordID, now int64, limit int) []Owed
+
+	// snoozing returns the account of each message's SnoozeRecord that expires by the given time.
+	snoozing(upto int64, limit int) []covey.AccountID
 
 	putRecord(covey.AccountID, *Record)
 	dropRecord(recordID)
@@ -257,6 +266,7 @@ var recordNames = [lastRecordKind]string{
 	UserListRecord: "blocked and allowed senders", OperatorListRecord: "blocked and allowed senders", MarkedRecord: "senders marked as spam",
 	CorrespondentRecord: "correspondents", SentIDRecord: "sent message IDs", JunkSettingRecord: "spam settings", JunkExpiryRecord: "Junk folders",
 	ImportRecord: "import records", LessonRecord: "spam lessons", ScriptRecord: "Sieve scripts", ScriptPartRecord: "Sieve scripts",
+	SnoozeRecord: "snoozed messages",
 }
 
 // countedAs returns the kind whose limit a new record counts toward, or 0 for the combined limit.

@@ -92,6 +92,10 @@ type Undelete struct {
 	// KeepIdentical also recovers a message that only resembles one in its mailbox, so that two
 	// identical messages stay two. It requires directory.LevelOwners.
 	KeepIdentical bool
+
+	// ToInbox puts the messages in INBOX instead of their own mailboxes, and skips the entries of
+	// mailboxes. It implies KeepIdentical, and requires directory.LevelPeople.
+	ToInbox bool
 }
 
 func (c Undelete) account() covey.AccountID          { return c.Account }
@@ -99,7 +103,10 @@ func (c Undelete) appendTo(b []byte) []byte          { return c.encode(b) }
 func (c Undelete) apply(m *machine, r *Result) error { return m.undelete(&c, r) }
 
 func (c Undelete) version() byte {
-	if c.KeepIdentical {
+	switch {
+	case c.ToInbox:
+		return version14
+	case c.KeepIdentical:
 		return version13
 	}
 	return version9

@@ -44,7 +44,7 @@ func (m *machine) undelete(c *Undelete, r *Result) error {
 	defer u.finish()
 	for _, id := range c.IDs {
 		var p Placed
-		if e := m.t.retained(id); e != nil && e.Account == c.Account && e.Successor == 0 {
+		if e := m.t.retained(id); e != nil && e.Account == c.Account && e.Successor == 0 && !(c.ToInbox && e.IsFolder()) {
 			var err error
 			if p, err = u.recover(e); err != nil && len(r.Placed) == 0 {
 				return err
@@ -68,6 +68,11 @@ type undeletion struct {
 func (u *undeletion) recover(e *Retained) (Placed, error) {
 	m := u.m
 	h := m.homeOf(e.Account, e.Mailbox)
+	own := h.existing
+	diverted := u.c.ToInbox && h.name != Inbox
+	if diverted {
+		h = home{target: target{e.Account, Inbox, m.named(e.Account, Inbox)}}
+	}
 	if err := u.check(e, h); err != nil {
 		return Placed{}, err
 	}
@@ -82,7 +87,7 @@ func (u *undeletion) recover(e *Retained) (Placed, error) {
 		refs, _ := m.referencesOf(msg.Body) // validated when the message was stored
 		msg.Conversation = m.assignConversation(e.Account, refs)
 	}
-	if p.Repeat = u.isObsolete(e, mb, &msg); p.Repeat {
+	if p.Repeat = u.isObsolete(e, mb, &msg) || diverted && own != nil && u.isObsolete(e, own, &msg); p.Repeat {
 		u.purge(e)
 		return p, nil
 	}
@@ -90,7 +95,7 @@ func (u *undeletion) recover(e *Retained) (Placed, error) {
 	msg.ModSeq = u.modSeq(mb)
 	msg.Flags, mb.Keywords, _ = canonicalFlags(mb, msg.Flags) // validated by check
 	msg.UIDL, msg.Origin = "", ""                             // these are stored separately
-	if p.UID = m.put(mb, &msg); e.Message.UIDL != "" || e.Message.Origin != "" {
+	if p.UID = m.put(mb, &msg); !diverted && (e.Message.UIDL != "" || e.Message.Origin != "") {
 		m.t.addIdentity(mb.ID, identity{p.UID, e.Message.UIDL, e.Message.Origin})
 	}
 	return p, nil

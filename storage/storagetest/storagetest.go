@@ -91,6 +91,7 @@ func sections() []section {
 		{"conversations", testConversations}, {"conversation cleanup", testConversationCleanup}, {"describe", testDescribe}, {"recent", testSaveRecent},
 		{"retention", testRetention}, {"retained folders", testRetainedFolders}, {"retention limits", testRetentionLimits},
 		{"identical retained messages", testRetainedTwins},
+		{"snoozes", testSnoozes},
 		{"import", testImport}, {"adoption", testAdoption}, {"renew validity", testRenewValidity}, {"fingerprints", testFingerprints}, {"account pages", testAccountPages},
 		{"account changes", testAccountChanges}, {"backup mark", testBackupMark},
 		{"random", testRandom},

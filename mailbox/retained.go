@@ -73,15 +73,29 @@ type Recovered struct {
 // storage.Undelete. It stops at the first that cannot be recovered, for example with
 // covey.OverQuota. The result is valid even after an error.
 func (a *Account) Undelete(ctx context.Context, selected func(*storage.Retained) bool) (Recovered, error) {
+	return a.undelete(ctx, storage.Undelete{KeepIdentical: a.s.cfg.KeepIdentical == nil || a.s.cfg.KeepIdentical()}, selected)
+}
+
+// UndeleteToInbox is like Undelete, but puts the messages in the Inbox and recovers no folders. It needs
+// directory.LevelPeople.
+func (a *Account) UndeleteToInbox(ctx context.Context, selected func(*storage.Retained) bool) (Recovered, error) {
+	done, err := a.undelete(ctx, storage.Undelete{ToInbox: true}, func(e *storage.Retained) bool { return !e.IsFolder() && selected(e) })
+	if done.Messages > 0 {
+		done.Places = []string{storage.Inbox}
+	}
+	return done, err
+}
+
+// undelete takes its options from cmd.
+func (a *Account) undelete(ctx context.Context, cmd storage.Undelete, selected func(*storage.Retained) bool) (Recovered, error) {
+	cmd.Account, cmd.Quota, cmd.MaxMailboxes = a.id, a.quota, a.s.cfg.MaxMailboxes
 	var done Recovered
 	s := bulkChange{a: a}
 	err := a.eachRetained(ctx, func(list []storage.Retained) error {
 		list = slices.DeleteFunc(list, func(e storage.Retained) bool { return !selected(&e) })
 		for len(list) > 0 {
-			res, err := s.try(ctx, storage.Undelete{
-				Account: a.id, IDs: storage.RetainedIDs(list), Time: a.s.cfg.Now(), Quota: a.quota, MaxMailboxes: a.s.cfg.MaxMailboxes,
-				KeepIdentical: a.s.cfg.KeepIdentical == nil || a.s.cfg.KeepIdentical(),
-			})
+			cmd.IDs, cmd.Time = storage.RetainedIDs(list), a.s.cfg.Now()
+			res, err := s.try(ctx, cmd)
 			if err != nil {
 				return err
 			}

@@ -13,36 +13,60 @@ import (
 
 // An order lists a folder's messages by their arrival in the account. A message that is moved out and
 // back therefore returns to its old position, even though it has a new UID. The sort key is the body
-// ID, which is assigned on arrival and preserved by moves.
+// ID, which is assigned on arrival and preserved by moves. The exception is a conversation that returns to
+// the Inbox from being snoozed: it is listed above the mail that the Inbox had by then.
 type order struct {
 	runs     []storage.UIDRange // oldest first; each covers all of the folder's messages in its range; immutable
 	lastUID  covey.UID          // the highest UID in runs
 	lastBody covey.BodyID       // the highest body ID in runs
 }
 
+// A rank is a message's sort key.
+type rank struct {
+	body  covey.BodyID // its own; after a snooze, the newest that the Inbox had
+	woken covey.UID    // after a snooze, the UID of the message that returned; otherwise 0
+}
+
+func (r rank) compare(other rank) int {
+	return cmp.Or(cmp.Compare(r.body, other.body), cmp.Compare(r.woken, other.woken))
+}
+
 // extend returns o with the folder's new messages added. If any of them is older than a message
-// already in o, the order is rebuilt from scratch.
+// already in o, or has been snoozed, the order is rebuilt from scratch.
 func (o order) extend(ctx context.Context, view *mailbox.View) (order, error) {
 	type entry struct {
-		body  covey.BodyID
-		uid   covey.UID
-		index int // in UID order
+		rank         rank
+		body         covey.BodyID
+		conversation uint64
+		uid          covey.UID
+		index        int // in UID order
 	}
 	var added []entry
-	oldest := o.lastBody
+	oldest, newest, inbox := o.lastBody, o.lastBody, view.Mailbox().Name == storage.Inbox
+	woken := map[uint64]rank{} // by conversation
 	err := view.Messages(ctx, storage.Query{UIDs: view.Within(uidset.From(o.lastUID + 1))}, func(m *storage.Message) error {
-		added, oldest = append(added, entry{m.Body, m.UID, len(added)}), min(oldest, m.Body)
+		e := entry{rank{body: m.Body}, m.Body, m.Conversation, m.UID, len(added)}
+		oldest, newest = min(oldest, m.Body), max(newest, m.Body)
+		if inbox && m.Flags.Has(mailbox.KeywordSnoozed) {
+			e.rank = rank{newest, m.UID}
+			woken[m.Conversation] = e.rank
+		}
+		added = append(added, e)
 		return nil
 	})
 	if err != nil || len(added) == 0 {
 		return o, err
 	}
-	if oldest < o.lastBody {
+	if oldest < o.lastBody || len(woken) > 0 && o.lastUID > 0 {
 		return order{}.extend(ctx, view)
 	}
-	next := order{runs: slices.Clone(o.runs), lastUID: added[len(added)-1].uid}
-	slices.SortStableFunc(added, func(a, b entry) int { return cmp.Compare(a.body, b.body) })
-	next.lastBody = added[len(added)-1].body
+	next := order{runs: slices.Clone(o.runs), lastUID: added[len(added)-1].uid, lastBody: newest}
+	for i, e := range added { // a conversation is listed at its newest message, which may not have been snoozed
+		if r := woken[e.conversation]; e.conversation != 0 && r.compare(e.rank) > 0 {
+			added[i].rank = r
+		}
+	}
+	slices.SortStableFunc(added, func(a, b entry) int { return cmp.Or(a.rank.compare(b.rank), cmp.Compare(a.body, b.body)) })
 	previous := -1 // index of the entry that ends the last run
 	if n := len(o.runs); n == 0 || o.runs[n-1].Last != o.lastUID {
 		previous-- // the last run cannot be extended

@@ -31,7 +31,10 @@ func (u *User) Filters(ctx context.Context) (rules.Set, uint64, error) {
 // Filters returned the given version.
 func (u *User) SetFilters(ctx context.Context, set rules.Set, version uint64) error {
 	level := uint32(directory.LevelFilters)
-	if set.Extended() {
+	switch {
+	case set.UsesBodyOrNot():
+		level = directory.LevelPeople
+	case set.Extended():
 		level = directory.LevelTeam
 	}
 	if err := u.RequireLevel(level); err != nil {

@@ -77,3 +77,42 @@ func bodyReader(content io.ReaderAt, p *message.Part, form BodyForm) io.Reader {
 	}
 	return p.UTF8Text(r)
 }
+
+// maxBodyText is how many bytes of text a Body condition examines. It is less than MaxBody because a user
+// can have 1,000 conditions, and simple rules have no time limit.
+const maxBodyText = 256 << 10
+
+// bodyTexts returns the normalized text of each part that a Body condition tests.
+func (m *Message) bodyTexts() ([]string, error) {
+	list, ok := m.folded[Body]
+	if ok || m.Summary.Root == nil {
+		return list, nil
+	}
+	room := maxBodyText
+	for _, p := range appendTextParts(nil, m.Summary.Root) {
+		text, err := m.Body(p, TextBody)
+		if err != nil {
+			return nil, err
+		}
+		text = text[:min(len(text), room)]
+		list = append(list, message.Fold(strings.TrimSpace(text)))
+		if room -= len(text); room == 0 {
+			break
+		}
+	}
+	m.cacheFolded(Body, list)
+	return list, nil
+}
+
+// appendTextParts appends the text parts that are not attachments. The parser has limited their depth.
+func appendTextParts(list []*message.Part, p *message.Part) []*message.Part {
+	switch {
+	case len(p.Parts) > 0:
+		for _, child := range p.Parts {
+			list = appendTextParts(list, child)
+		}
+	case strings.HasPrefix(p.Media, "text/") && !p.IsAttachment():
+		list = append(list, p)
+	}
+	return list
+}

@@ -14,6 +14,7 @@ import (
 type Condition struct {
 	Part Part
 	Is   bool // the part must equal Text rather than contain it
+	Not  bool // negates the comparison with Text; for Attachment, that with one file name
 	Text string
 }
 
@@ -30,6 +31,7 @@ const (
 	Smaller                  // the message has fewer bytes than the decimal number in Text
 	Attachment               // each attachment's file name; empty Text matches any attachment
 	NoAttachment             // the message has no attachment; Text is ignored
+	Body                     // the first maxBodyText bytes of the text, without markup and attachments
 	lastPart
 )
 
@@ -51,7 +53,7 @@ func (c *Condition) check() error {
 	switch {
 	case c.Part >= lastPart:
 		return covey.Errorf(covey.Invalid, "unknown message part %d in condition", c.Part)
-	case c.Part <= Subject && strings.TrimSpace(c.Text) == "":
+	case (c.Part <= Subject || c.Part == Body) && strings.TrimSpace(c.Text) == "":
 		return covey.Errorf(covey.Invalid, "%w", covey.Boundf("enter the text that the filter should match"))
 	case len(c.Text) > MaxText:
 		return covey.Errorf(covey.TooBig, "%w", tooLong("the text to match", MaxText))
@@ -59,6 +61,8 @@ func (c *Condition) check() error {
 		return covey.Errorf(covey.Invalid, "%w", covey.Boundf("enter a header name without spaces, such as X-Priority"))
 	case (c.Part == Larger || c.Part == Smaller) && !isSize:
 		return covey.Errorf(covey.Invalid, "%w", covey.Boundf("enter a size, such as 500 KB or 5 MB"))
+	case c.Not && (c.Part == Larger || c.Part == Smaller || c.Part == NoAttachment):
+		return covey.Errorf(covey.Invalid, "a condition on message part %d cannot be negated", c.Part)
 	}
 	return nil
 }
@@ -69,9 +73,12 @@ func (c *Condition) matches(in *Input) (bool, error) {
 		name, text := c.Field()
 		fields, err := in.Fields(strings.ToLower(name))
 		if text == "" {
-			return len(fields) > 0, err
+			return len(fields) > 0 != c.Not, err
 		}
-		return c.matchesAny(text, foldFields(fields)), err
+		return c.matchesAny(text, foldFields(fields)) != c.Not, err
+	case Body:
+		texts, err := in.Message.bodyTexts()
+		return c.matchesAny(c.Text, texts) != c.Not, err
 	case Larger, Smaller:
 		size, ok := c.Size()
 		return ok && (c.Part == Larger && in.Size() > size || c.Part == Smaller && in.Size() < size), nil
@@ -79,23 +86,29 @@ func (c *Condition) matches(in *Input) (bool, error) {
 		return len(in.Message.normalized(Attachment)) == 0, nil
 	}
 	texts := in.Message.normalized(c.Part)
-	if c.Part == Attachment && strings.TrimSpace(c.Text) == "" {
+	switch {
+	case c.Part == Attachment && strings.TrimSpace(c.Text) == "":
 		return len(texts) > 0, nil
+	case c.Part == Attachment && c.Not:
+		matches := c.matcher(c.Text)
+		return slices.ContainsFunc(texts, func(name string) bool { return !matches(name) }), nil
 	}
-	return c.matchesAny(c.Text, texts), nil
+	return c.matchesAny(c.Text, texts) != c.Not, nil
 }
 
 // matchesAny compares text with a list of normalized texts.
 func (c *Condition) matchesAny(text string, list []string) bool {
-	if len(list) == 0 {
-		return false
-	}
+	return len(list) > 0 && slices.ContainsFunc(list, c.matcher(text))
+}
+
+// matcher returns a function that compares text with a normalized text.
+func (c *Condition) matcher(text string) func(string) bool {
 	n, err := message.NewNeedle(strings.TrimSpace(text))
 	if err != nil || n.Folded() == "" {
-		return false // Check rejects such a condition
+		return func(string) bool { return false } // Check rejects such a condition
 	}
 	text = n.Folded()
-	return slices.ContainsFunc(list, func(s string) bool { return s == text || !c.Is && strings.Contains(s, text) })
+	return func(s string) bool { return s == text || !c.Is && strings.Contains(s, text) }
 }
 
 // maxFieldText is how many bytes of the fields with one name a Header condition examines.
@@ -126,11 +139,15 @@ func (m *Message) normalized(part Part) []string {
 	for _, s := range m.texts(part) {
 		list = append(list, message.Fold(strings.TrimSpace(s)))
 	}
+	m.cacheFolded(part, list)
+	return list
+}
+
+func (m *Message) cacheFolded(part Part, list []string) {
 	if m.folded == nil {
 		m.folded = make(map[Part][]string)
 	}
 	m.folded[part] = list
-	return list
 }
 
 func (m *Message) texts(part Part) (list []string) {

@@ -133,8 +133,16 @@ func (r *Rule) matches(in *Input) (bool, error) {
 // Extended reports whether the filters use a condition or action that nodes below
 // directory.LevelTeam cannot decode.
 func (s Set) Extended() bool {
-	return slices.ContainsFunc(s, func(r Rule) bool {
+	return s.UsesBodyOrNot() || slices.ContainsFunc(s, func(r Rule) bool {
 		return r.Delete || !r.Forward.IsZero() || slices.ContainsFunc(r.When, func(c Condition) bool { return c.Part > Subject })
+	})
+}
+
+// UsesBodyOrNot reports whether the filters have a condition that nodes below directory.LevelPeople
+// cannot decode.
+func (s Set) UsesBodyOrNot() bool {
+	return slices.ContainsFunc(s, func(r Rule) bool {
+		return slices.ContainsFunc(r.When, func(c Condition) bool { return c.Part == Body || c.Not })
 	})
 }
 
@@ -181,11 +189,28 @@ func isAddress(a covey.Address) bool {
 	return err == nil && parsed == a
 }
 
-// Versions of the encoding. Filters that are not Extended use the first, which every node reads.
+// Versions of the encoding. Filters use the lowest that can represent them.
 const (
 	setVersion      = 1
-	extendedVersion = 2
+	extendedVersion = 2 // see Extended
+	bodyVersion     = 3 // see UsesBodyOrNot
 )
+
+// Bits in the byte that holds a condition's Part.
+const (
+	bitIs  = 0x80
+	bitNot = 0x40
+)
+
+func (s Set) version() byte {
+	switch {
+	case s.UsesBodyOrNot():
+		return bodyVersion
+	case s.Extended():
+		return extendedVersion
+	}
+	return setVersion
+}
 
 const (
 	bitOff = 1 << iota
@@ -199,16 +224,13 @@ const (
 // Encode validates the filters and returns the record value, which consists of:
 //   - a version byte and the number of rules
 //   - for each rule: a flags byte, the folder, the number of conditions and the conditions
-//   - for each condition: a byte with the Part (plus 128 for an exact match) and the text
-//   - in version 2, after each rule's conditions: Delete, and the Forward address or ""
+//   - for each condition: a byte with the Part (plus 128 for Is, and from version 3 on 64 for Not) and the text
+//   - from version 2 on, after each rule's conditions: Delete, and the Forward address or ""
 func (s Set) Encode() ([]byte, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
-	version := byte(setVersion)
-	if s.Extended() {
-		version = extendedVersion
-	}
+	version := s.version()
 	b := wire.AppendUint([]byte{version}, uint64(len(s)))
 	for i := range s {
 		r := &s[i]
@@ -223,11 +245,14 @@ func (s Set) Encode() ([]byte, error) {
 		for _, c := range r.When {
 			part := byte(c.Part)
 			if c.Is {
-				part |= 0x80
+				part |= bitIs
+			}
+			if c.Not {
+				part |= bitNot
 			}
 			b = wire.AppendBytes(append(b, part), c.Text)
 		}
-		if version == extendedVersion {
+		if version >= extendedVersion {
 			b = wire.AppendBytes(wire.AppendBool(b, r.Delete), r.Forward.String())
 		}
 	}
@@ -242,7 +267,7 @@ func (s Set) Encode() ([]byte, error) {
 func Decode(b []byte) (Set, error) {
 	r := wire.NewReader(b)
 	version := r.Byte()
-	if version != setVersion && version != extendedVersion {
+	if version < setVersion || version > bodyVersion {
 		r.Fail("unknown filters version")
 	}
 	n := r.Count(3)
@@ -267,9 +292,9 @@ func Decode(b []byte) (Set, error) {
 		}
 		for range conditions {
 			part := r.Byte()
-			s[i].When = append(s[i].When, Condition{Part: Part(part &^ 0x80), Is: part&0x80 != 0, Text: r.String()})
+			s[i].When = append(s[i].When, Condition{Part: Part(part &^ (bitIs | bitNot)), Is: part&bitIs != 0, Not: part&bitNot != 0, Text: r.String()})
 		}
-		if version == extendedVersion {
+		if version >= extendedVersion {
 			s[i].Delete = r.Bool()
 			if to := r.String(); to != "" {
 				var err error
@@ -278,6 +303,9 @@ func Decode(b []byte) (Set, error) {
 				}
 			}
 		}
+	}
+	if version < bodyVersion && s.UsesBodyOrNot() {
+		r.Fail("unknown condition for this filters version")
 	}
 	if err := r.End(); err != nil {
 		return nil, err

@@ -32,25 +32,25 @@ func TestConditions(t *testing.T) {
 		when Condition
 		want bool
 	}{
-		{Condition{From, false, "zoe@"}, true},
-		{Condition{From, false, "ZOË MÜLLER"}, true},
-		{Condition{From, false, "zoe"}, true}, // a letter is a part of one with an accent, as in a search
-		{Condition{From, false, "müller <zoe@shop"}, true},
-		{Condition{From, false, "alice"}, false},
-		{Condition{From, true, "zoe@shop.example"}, true},
-		{Condition{From, true, "Zoë Müller"}, true},
-		{Condition{From, true, "zoe@shop"}, false},
-		{Condition{To, false, "team@"}, true},
-		{Condition{To, true, "bob@example.org"}, true}, // in Cc
-		{Condition{To, false, "zoe"}, false},
-		{Condition{Subject, false, "заказ"}, true}, // Заказ № 5
-		{Condition{Subject, true, "ЗАКАЗ  № 5 "}, true},
-		{Condition{Subject, true, "Заказ"}, false},
-		{Condition{List, true, "go.lists.example"}, true},
-		{Condition{List, false, "Für Alle"}, true},
-		{Condition{List, false, "rust"}, false},
-		{Condition{lastPart, false, "x"}, false},
-		{Condition{From, false, " "}, false},
+		{Condition{Part: From, Text: "zoe@"}, true},
+		{Condition{Part: From, Text: "ZOË MÜLLER"}, true},
+		{Condition{Part: From, Text: "zoe"}, true}, // a letter is a part of one with an accent, as in a search
+		{Condition{Part: From, Text: "müller <zoe@shop"}, true},
+		{Condition{Part: From, Text: "alice"}, false},
+		{Condition{Part: From, Is: true, Text: "zoe@shop.example"}, true},
+		{Condition{Part: From, Is: true, Text: "Zoë Müller"}, true},
+		{Condition{Part: From, Is: true, Text: "zoe@shop"}, false},
+		{Condition{Part: To, Text: "team@"}, true},
+		{Condition{Part: To, Is: true, Text: "bob@example.org"}, true}, // in Cc
+		{Condition{Part: To, Text: "zoe"}, false},
+		{Condition{Part: Subject, Text: "заказ"}, true}, // Заказ № 5
+		{Condition{Part: Subject, Is: true, Text: "ЗАКАЗ  № 5 "}, true},
+		{Condition{Part: Subject, Is: true, Text: "Заказ"}, false},
+		{Condition{Part: List, Is: true, Text: "go.lists.example"}, true},
+		{Condition{Part: List, Text: "Für Alle"}, true},
+		{Condition{Part: List, Text: "rust"}, false},
+		{Condition{Part: lastPart, Text: "x"}, false},
+		{Condition{Part: From, Text: " "}, false},
 	} {
 		out := Set{{When: []Condition{c.when}, Star: true}}.Apply(m)
 		if got := out.Rules > 0; got != c.want {
@@ -114,8 +114,8 @@ func TestRules(t *testing.T) {
 
 // full has a filter with everything.
 var full = Set{
-	{When: []Condition{{From, true, "a@b"}, {List, false, "ü"}}, Off: true, Folder: "Lists/go", Star: true},
-	{When: []Condition{{Subject, false, "x"}}, Any: true, Read: true, GoOn: true},
+	{When: []Condition{{Part: From, Is: true, Text: "a@b"}, {Part: List, Text: "ü"}}, Off: true, Folder: "Lists/go", Star: true},
+	{When: []Condition{{Part: Subject, Text: "x"}}, Any: true, Read: true, GoOn: true},
 }
 
 func TestEncode(t *testing.T) {

@@ -29,22 +29,22 @@ func TestExtendedConditions(t *testing.T) {
 		when Condition
 		want bool
 	}{
-		{in, Condition{Header, true, "x-team: BÜRO two"}, true},
-		{in, Condition{Header, true, "X-Team:two"}, false},
-		{in, Condition{Header, false, "X-Team:two"}, true},
-		{in, Condition{Header, false, "X-Empty:"}, true},
-		{in, Condition{Header, false, "X-Other:"}, false},
-		{in, Condition{Header, false, "Delivered-To:alice@"}, true},
-		{in, Condition{Larger, false, strconv.Itoa(size - 1)}, true},
-		{in, Condition{Larger, false, strconv.Itoa(size)}, false},
-		{in, Condition{Smaller, false, strconv.Itoa(size)}, false},
-		{in, Condition{Smaller, false, strconv.Itoa(size + 1)}, true},
-		{in, Condition{Attachment, false, ""}, true},
-		{in, Condition{Attachment, false, ".PDF"}, true},
-		{in, Condition{Attachment, false, ".zip"}, false},
-		{in, Condition{NoAttachment, false, ""}, false},
-		{plain, Condition{Attachment, false, ""}, false},
-		{plain, Condition{NoAttachment, false, ""}, true},
+		{in, Condition{Part: Header, Is: true, Text: "x-team: BÜRO two"}, true},
+		{in, Condition{Part: Header, Is: true, Text: "X-Team:two"}, false},
+		{in, Condition{Part: Header, Text: "X-Team:two"}, true},
+		{in, Condition{Part: Header, Text: "X-Empty:"}, true},
+		{in, Condition{Part: Header, Text: "X-Other:"}, false},
+		{in, Condition{Part: Header, Text: "Delivered-To:alice@"}, true},
+		{in, Condition{Part: Larger, Text: strconv.Itoa(size - 1)}, true},
+		{in, Condition{Part: Larger, Text: strconv.Itoa(size)}, false},
+		{in, Condition{Part: Smaller, Text: strconv.Itoa(size)}, false},
+		{in, Condition{Part: Smaller, Text: strconv.Itoa(size + 1)}, true},
+		{in, Condition{Part: Attachment, Text: ""}, true},
+		{in, Condition{Part: Attachment, Text: ".PDF"}, true},
+		{in, Condition{Part: Attachment, Text: ".zip"}, false},
+		{in, Condition{Part: NoAttachment, Text: ""}, false},
+		{plain, Condition{Part: Attachment, Text: ""}, false},
+		{plain, Condition{Part: NoAttachment, Text: ""}, true},
 	} {
 		if a, err := (Set{{When: []Condition{c.when}}}).Run(c.in); err != nil || a.Matched > 0 != c.want {
 			t.Errorf("%+v: matched %d, error %v; want %v", c.when, a.Matched, err, c.want)
@@ -68,7 +68,7 @@ func TestForwardAndDelete(t *testing.T) {
 }
 
 func TestEncodeExtended(t *testing.T) {
-	set := Set{{When: []Condition{{Header, true, "A:b"}, {Larger, false, "10"}}, Delete: true, Forward: covey.Address{Local: "a", Domain: "b.example"}}}
+	set := Set{{When: []Condition{{Part: Header, Is: true, Text: "A:b"}, {Part: Larger, Text: "10"}}, Delete: true, Forward: covey.Address{Local: "a", Domain: "b.example"}}}
 	const golden = "\x02\x01\x00\x00\x02\x84\x03A:b\x05\x0210\x01\x0ba@b.example"
 	if b, err := set.Encode(); string(b) != golden || err != nil {
 		t.Errorf("encoded as %q, error %v; want %q", b, err, golden)
@@ -82,7 +82,7 @@ func TestEncodeExtended(t *testing.T) {
 			t.Errorf("cut at %d: %v", i, err)
 		}
 	}
-	for _, c := range []Condition{{Header, false, ":x"}, {Header, false, "A B:x"}, {Larger, false, "big"}, {Smaller, false, "-1"}} {
+	for _, c := range []Condition{{Part: Header, Text: ":x"}, {Part: Header, Text: "A B:x"}, {Part: Larger, Text: "big"}, {Part: Smaller, Text: "-1"}} {
 		if err := (Set{{When: []Condition{c}}}).Check(); covey.BoundOf(err, "") == "" {
 			t.Errorf("%+v: got %v, want an error for the user", c, err)
 		}

@@ -107,9 +107,13 @@ func (s *Selection) Merge(ctx context.Context, o MergeOptions) (_ MergeReport, e
 		return m.report, err
 	}
 	if o.SameOwner && s.filter == (Filter{}) {
-		if err = m.mergeRecords(ctx); isDamage(err) {
-			m.report.RecordsError, err = err.Error(), nil
-		}
+		err = m.mergeRecords(ctx)
+	}
+	if o.SameOwner && !o.DryRun && err == nil {
+		err = m.mergeSnoozes(ctx)
+	}
+	if isDamage(err) {
+		m.report.RecordsError, err = err.Error(), nil
 	}
 	return m.report, err
 }

@@ -149,7 +149,7 @@ func lessonOf(kind mailbox.ActKind, flags covey.Flags) (lesson, bool) {
 	case mailbox.Unmarked:
 		return lesson{class: Spam, mode: withdraw}, true
 	}
-	return lesson{class: Good}, kind == mailbox.Kept && !flags.Has(mailbox.KeywordJunk) && live
+	return lesson{class: Good}, kind == mailbox.Kept && !flags.Has(mailbox.KeywordJunk) && !flags.Has(mailbox.KeywordSnoozed) && live
 }
 
 // A lessonWriter stores one account's lessons in batches.

@@ -159,6 +159,8 @@ func storedLesson(box *storage.Mailbox, m *storage.Message) (lesson, bool) {
 		return lesson{class: Spam, mode: ifNew}, !m.Flags.Has(mailbox.KeywordNotJunk) && (m.Flags.Has(mailbox.KeywordJunk) || !judgedSpam(m))
 	case m.Flags.System&(covey.Deleted|covey.Draft) != 0:
 		return lesson{}, false
+	case kind != mailbox.MarkedNotSpam && m.Flags.Has(mailbox.KeywordSnoozed): // it may have been snoozed from Junk
+		return lesson{}, false
 	case kind == 0: // the user has read it and left it in the Inbox
 		return lesson{class: Good, mode: implicit}, box.Name == storage.Inbox && m.Flags.System&covey.Seen != 0 && !judgedSpam(m)
 	}

@@ -42,12 +42,16 @@ func (s *Server) Transfer(ctx context.Context, shard covey.ShardID, request []by
 // levelAllows reports whether all nodes know the records in a request. A backup from a newer cluster
 // can have others, which only the upgraded replicas would store.
 func levelAllows(level uint32, request []byte) bool {
-	firstUnknown := storage.ScriptRecord
-	if level < directory.LevelInbound {
+	firstUnknown := storage.SnoozeRecord
+	switch {
+	case level >= directory.LevelPeople:
+		return true
+	case level < directory.LevelInbound:
 		firstUnknown = storage.LessonRecord
+	case level < directory.LevelTeam:
+		firstUnknown = storage.ScriptRecord
 	}
-	return level >= directory.LevelTeam ||
-		!slices.ContainsFunc(transfer.RecordKinds(request), func(k storage.RecordKind) bool { return k >= firstUnknown })
+	return !slices.ContainsFunc(transfer.RecordKinds(request), func(k storage.RecordKind) bool { return k >= firstUnknown })
 }
 
 // serveTransfer handles the request that Transfer forwards.

@@ -26,6 +26,18 @@ func TestRestoredSpamRecordsWaitForTheUpgrade(t *testing.T) {
 	}
 }
 
+func TestRestoredSnoozesWaitForTheUpgrade(t *testing.T) {
+	var request []byte
+	c := transfer.NewClient(func(_ context.Context, _ covey.ShardID, b []byte) ([]byte, error) {
+		request = b
+		return nil, covey.Denied
+	})
+	_, _ = c.Apply(t.Context(), 1, storage.ChangeRecords{Account: 1, LimitPerKind: true, Changes: []storage.RecordChange{{Kind: storage.SnoozeRecord, Key: "1"}}})
+	if levelAllows(directory.LevelPeople-1, request) || !levelAllows(directory.LevelPeople, request) {
+		t.Error("want snoozes allowed only after the upgrade")
+	}
+}
+
 func TestRestoredScriptsWaitForTheUpgrade(t *testing.T) {
 	var request []byte
 	c := transfer.NewClient(func(_ context.Context, _ covey.ShardID, b []byte) ([]byte, error) {

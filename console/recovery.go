@@ -82,13 +82,17 @@ func (v *request) deletedFolders(address string) (list []deletedFolder, truncate
 
 func (v *request) undelete() error {
 	address := v.field("address")
-	res, err := call(v, ops.Undelete, admin.UndeleteRequest{DeletedRequest: admin.DeletedRequest{Name: address, Folder: v.r.Form.Get("folder")}})
+	req := admin.UndeleteRequest{DeletedRequest: admin.DeletedRequest{Name: address, Folder: v.r.Form.Get("folder")}, ToInbox: v.field("to") == "inbox"}
+	res, err := call(v, ops.Undelete, req)
 	if err != nil {
 		return err
 	}
 	notice := "Recovered " + plural(res.Messages, "message")
 	if res.Folders > 0 {
 		notice += " and " + plural(res.Folders, "folder")
+	}
+	if req.ToInbox {
+		notice += " to the Inbox"
 	}
 	if res.Failed > 0 {
 		return invalid(notice + ", but " + plural(res.Failed, "item") + " could not be recovered. " + sentence(res.Error))

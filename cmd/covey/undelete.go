@@ -25,13 +25,14 @@ type undeleteCmd struct {
 	dataFlags
 	Address string `arg:"" help:"Account address, or id: and the account ID."`
 	deletedFlags
-	Into   string `help:"Copy the mail to this account instead. If the address had a previous owner, that owner's mail is copied." placeholder:"ADDRESS"`
-	DryRun bool   `help:"Show what would be recovered, and change nothing."`
+	Into    string `help:"Copy the mail to this account instead. If the address had a previous owner, that owner's mail is copied." placeholder:"ADDRESS"`
+	ToInbox bool   `help:"Put the messages in the Inbox instead of the folders that they were deleted from."`
+	DryRun  bool   `help:"Show what would be recovered, and change nothing."`
 }
 
 func (c *undeleteCmd) Run(ctx context.Context, io stdio) error {
 	stop := time.AfterFunc(5*time.Second, func() { io.warn("still working; it is safe to interrupt this command and run it again") })
-	r, err := call(ctx, c.dataFlags, ops.Undelete, admin.UndeleteRequest{DeletedRequest: c.request(c.Address), Into: c.Into, DryRun: c.DryRun})
+	r, err := call(ctx, c.dataFlags, ops.Undelete, admin.UndeleteRequest{DeletedRequest: c.request(c.Address), Into: c.Into, ToInbox: c.ToInbox, DryRun: c.DryRun})
 	if stop.Stop(); admin.NotFound(err) || err == nil && !r.Revived && len(r.ByFolder) == 0 {
 		if s, err := call(ctx, c.dataFlags, ops.ClusterSet, admin.Settings{}); err == nil && !keepsDeleted(s) {
 			io.warn("deleted mail is not kept, because %s", undeleteOff)
@@ -43,7 +44,7 @@ func (c *undeleteCmd) Run(ctx context.Context, io stdio) error {
 	if c.JSON {
 		err = io.json(r)
 	} else {
-		err = printUndeleted(io, r)
+		err = c.print(io, r)
 		if c.Folder != "" && !r.Revived && len(r.ByFolder) == 0 {
 			c.printOtherFolders(ctx, io)
 		}
@@ -70,7 +71,7 @@ func (c *undeleteCmd) Run(ctx context.Context, io stdio) error {
 // printOtherFolders names the folders that have deleted mail, in case --folder was mistyped.
 func (c *undeleteCmd) printOtherFolders(ctx context.Context, io stdio) {
 	const limit = 20
-	req := admin.UndeleteRequest{DeletedRequest: c.request(c.Address), Into: c.Into, DryRun: true}
+	req := admin.UndeleteRequest{DeletedRequest: c.request(c.Address), Into: c.Into, ToInbox: c.ToInbox, DryRun: true}
 	req.Folder = ""
 	all, err := call(ctx, c.dataFlags, ops.Undelete, req)
 	if err != nil || len(all.ByFolder) == 0 {
@@ -90,7 +91,7 @@ const undeleteOff = "undelete is off; turn it on with `covey cluster set --keep-
 
 func keepsDeleted(s admin.Settings) bool { return s.KeepDeleted != nil && *s.KeepDeleted > 0 }
 
-func printUndeleted(io stdio, r admin.Undeleted) error {
+func (c *undeleteCmd) print(io stdio, r admin.Undeleted) error {
 	recovered, copied := "recovered", "copied"
 	if r.DryRun {
 		recovered, copied = "would recover", "would copy"
@@ -110,6 +111,8 @@ func printUndeleted(io stdio, r admin.Undeleted) error {
 	switch {
 	case r.Into != nil:
 		fmt.Fprintf(io.out, "%s %s from %s (id:%d) to %s\n", copied, deletedText(r.DeletedTotal), r.Account.Address, r.Account.ID, r.Into.Address)
+	case len(rows) > 0 && c.ToInbox:
+		fmt.Fprintf(io.out, "%s %s to the Inbox of %s\n", recovered, deletedText(r.DeletedTotal), r.Account.Address)
 	case len(rows) > 0:
 		fmt.Fprintf(io.out, "%s %s for %s\n", recovered, deletedText(r.DeletedTotal), r.Account.Address)
 	case !r.Revived && r.Failed == 0:

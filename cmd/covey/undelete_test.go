@@ -44,6 +44,10 @@ func TestUndelete(t *testing.T) {
 	prints("case-sensitive): ", "undelete", alice, "--folder", "work")
 	prints("recovered 2 messages", "undelete", alice, "--folder", "Work")
 	prints("nothing to recover", "undelete", alice, "--folder", "Work")
+	prints("would recover 1 message (5 B) to the Inbox of "+alice, "undelete", alice, "--folder", "Old", "--to-inbox", "--dry-run")
+	if got := fails(t, "", "undelete", alice, "--to-inbox", "--into", archive, "--data", dir); !strings.Contains(got, "either --into or --to-inbox") {
+		t.Errorf("with both destinations: %q", got)
+	}
 	prints("purged 1 message", "deleted", "purge", alice, "--folder", "Workshop")
 
 	prints("removed", "user", "remove", alice)
@@ -56,5 +60,12 @@ func TestUndelete(t *testing.T) {
 	prints("recovered account", "undelete", alice, "--since", "1h")
 	if after := decoded[admin.User](t, "", "user", "show", alice, "--data", dir); after.ID != u.ID || after.Messages != 2 || after.Deleted == nil {
 		t.Errorf("recovered account: %+v", after)
+	}
+
+	prints("recovered 1 message (5 B) to the Inbox of "+alice, "undelete", alice, "--to-inbox")
+	prints("nothing to recover", "undelete", alice, "--to-inbox")
+	listing, err := transfer.NewClient(socket.Transfer).Folders(t.Context(), transfer.Account{ID: u.ID, Shard: u.Shard})
+	if err != nil || listing.Folders[0].Name != storage.Inbox || listing.Folders[0].Messages != 1 || listing.Folders[1].Name == "Old" {
+		t.Errorf("folders after recovering to the Inbox: %+v, error %v", listing.Folders, err)
 	}
 }

@@ -92,10 +92,11 @@ func (s *Server) listDeleted(ctx context.Context, in *listDeletedInput) (*respon
 }
 
 type undeleteRequest struct {
-	Since  time.Time `json:"since,omitzero" doc:"Only what was deleted at or after this time."`
-	Folder string    `json:"folder,omitempty" doc:"Only this folder and its subfolders."`
-	Into   string    `json:"into,omitempty" doc:"Copy the mail to this account instead."`
-	DryRun bool      `json:"dry_run,omitempty"`
+	Since   time.Time `json:"since,omitzero" doc:"Only what was deleted at or after this time."`
+	Folder  string    `json:"folder,omitempty" doc:"Only this folder and its subfolders."`
+	Into    string    `json:"into,omitempty" doc:"Copy the mail to this account instead."`
+	ToInbox bool      `json:"to_inbox,omitempty" doc:"Put the messages in the Inbox instead of the folders that they were deleted from. Not together with into."`
+	DryRun  bool      `json:"dry_run,omitempty"`
 }
 
 type undeleteInput struct {
@@ -119,7 +120,7 @@ type undeleteResult struct {
 func (s *Server) undelete(ctx context.Context, in *undeleteInput) (*response[undeleteResult], error) {
 	b := valueOf(in.Body)
 	u, err := call(ctx, s, ops.Undelete, admin.UndeleteRequest{
-		DeletedRequest: admin.DeletedRequest{Name: in.Address, Since: b.Since, Folder: b.Folder}, Into: b.Into, DryRun: b.DryRun,
+		DeletedRequest: admin.DeletedRequest{Name: in.Address, Since: b.Since, Folder: b.Folder}, Into: b.Into, ToInbox: b.ToInbox, DryRun: b.DryRun,
 	})
 	return respond(undeleteResult{
 		Address: u.Account.Address, Into: valueOf(u.Into).Address, AccountRecovered: u.Revived, DryRun: u.DryRun,

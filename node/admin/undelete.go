@@ -64,6 +64,8 @@ type UndeleteRequest struct {
 	DeletedRequest
 	Into   string `json:"into,omitempty"` // copy the mail to this account instead
 	DryRun bool   `json:"dry_run,omitempty"`
+
+	ToInbox bool `json:"to_inbox,omitempty"` // put the messages in the Inbox, and recover no folders; not with Into
 }
 
 // Undeleted describes what an UndeleteRequest recovered, or would recover in a dry run.

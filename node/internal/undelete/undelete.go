@@ -21,6 +21,12 @@ import (
 func (s *Service) Undelete(ctx context.Context, r admin.UndeleteRequest) (admin.Undeleted, error) {
 	u := undeletion{client: transfer.NewClient(s.cfg.Transfer), folders: map[string]admin.UndeletedFolder{}}
 	u.report.DryRun, u.keepIdentical = r.DryRun, s.cfg.Directory.Level() >= directory.LevelOwners
+	switch u.toInbox = r.ToInbox; {
+	case r.ToInbox && r.Into != "":
+		return u.report, covey.Errorf(covey.Invalid, "mail that is copied to another account keeps its folders; use either --into or --to-inbox")
+	case r.ToInbox && s.cfg.Directory.Level() < directory.LevelPeople:
+		return u.report, covey.Errorf(covey.Denied, "recovering mail to the Inbox needs every node to run this version of Covey; finish the upgrade first (see `covey status`)")
+	}
 	var err error
 	if u.filter, err = deletedFilter(r.DeletedRequest); err != nil {
 		return u.report, err
@@ -117,6 +123,7 @@ type undeletion struct {
 	folders map[string]admin.UndeletedFolder
 
 	keepIdentical bool // every node supports storage.Undelete.KeepIdentical
+	toInbox       bool
 }
 
 // count records a recovered message or folder.
@@ -139,6 +146,9 @@ func (u *undeletion) fail(folder string, err error) {
 
 // recover recovers entries within their own account. An entry that the shard rejects stays retained.
 func (u *undeletion) recover(ctx context.Context, list []storage.Retained) error {
+	if u.toInbox {
+		list = slices.DeleteFunc(list, func(e storage.Retained) bool { return e.IsFolder() })
+	}
 	if u.report.DryRun {
 		for i := range list {
 			u.count(&list[i])
@@ -147,7 +157,9 @@ func (u *undeletion) recover(ctx context.Context, list []storage.Retained) error
 	}
 	a := u.report.Account
 	for len(list) > 0 {
-		res, err := applyOne(ctx, u.client, a.Shard, storage.Undelete{Account: a.ID, IDs: storage.RetainedIDs(list), Time: time.Now(), KeepIdentical: u.keepIdentical})
+		res, err := applyOne(ctx, u.client, a.Shard, storage.Undelete{
+			Account: a.ID, IDs: storage.RetainedIDs(list), Time: time.Now(), KeepIdentical: u.keepIdentical, ToInbox: u.toInbox,
+		})
 		if res == nil {
 			return err
 		}

@@ -33,9 +33,9 @@ type ForwardConfig struct {
 // A route is what a local recipient has besides its accounts. It is immutable after RCPT.
 type route struct {
 	forwards   []directory.Forward
-	restricted []covey.Address                                                   // see directory.Expansion
-	members    func(context.Context, covey.Address) (directory.Expansion, error) // looks up a restricted alias
-	bounceOnly bool                                                              // an SRS address
+	restricted []covey.Address    // see directory.Expansion
+	directory  *directory.Service // checks the author for a restricted alias
+	bounceOnly bool               // an SRS address
 
 	// localForward is true if an account forwards to a local address. Spam then goes to ifSpam, unless
 	// that is nil, and direct has the destinations before any account's forwarding.
@@ -86,7 +86,7 @@ func (s *Service) newRecipient(ctx context.Context, to covey.Address, x director
 	r := Recipient{Address: to, Targets: x.Accounts}
 	r.forwards, r.restricted, r.localForward = x.External, x.Restricted, x.LocalForward
 	if len(r.restricted) > 0 {
-		r.members = s.cfg.Forward.Directory.Members
+		r.directory = s.cfg.Forward.Directory
 	}
 	r.shared = len(x.Accounts) > 1 || len(x.Accounts) == 1 && r.aliasForwards()
 	if len(r.Targets) > 0 {
@@ -188,8 +188,9 @@ func (s *Service) checkMembers(ctx context.Context, r *Recipient) error {
 	return last
 }
 
-// ErrMembersOnly is wrapped in the error for a sender who may not write to a restricted alias.
-var ErrMembersOnly = covey.Errorf(covey.Denied, "%w", covey.Bound("only members may send to this address"))
+// ErrMembersOnly is wrapped in the error for a sender who is not verified, or is not a member of a
+// restricted alias. A verified sender may get directory.ErrNamedSenders instead.
+var ErrMembersOnly = directory.ErrMembersOnly
 
 // maxTargets limits the accounts of one transaction, unless it has a single recipient.
 const maxTargets = 2 * directory.MaxMembers
@@ -202,7 +203,7 @@ func (r *Recipient) Admit(ctx context.Context, from covey.Address, user *directo
 		return covey.Errorf(covey.NotFound, "%s accepts only bounces", r.Address)
 	}
 	if user != nil && len(r.restricted) > 0 {
-		if err := r.checkMember(ctx, author{account: user.ID}); err != nil {
+		if err := r.checkAuthor(ctx, author{account: user.ID}); err != nil {
 			return err
 		}
 	}
@@ -236,16 +237,11 @@ type author struct {
 	address covey.Address
 }
 
-// checkMember returns ErrMembersOnly unless the author belongs to each of r's restricted aliases.
-func (r *Recipient) checkMember(ctx context.Context, a author) error {
+// checkAuthor returns an error unless the author may post to each of r's restricted aliases.
+func (r *Recipient) checkAuthor(ctx context.Context, a author) error {
 	for _, alias := range r.restricted {
-		x, err := r.members(ctx, alias)
-		if err != nil {
+		if err := r.directory.CheckAuthor(ctx, alias, a.account, a.address); err != nil {
 			return err
-		}
-		if !slices.ContainsFunc(x.Accounts, func(m directory.Account) bool { return m.ID == a.account }) &&
-			!slices.ContainsFunc(x.External, func(f directory.Forward) bool { return f.To.Key() == a.address.Key() }) {
-			return ErrMembersOnly
 		}
 	}
 	return nil
@@ -263,7 +259,7 @@ func (s *Service) checkSender(ctx context.Context, e Envelope, v *inbound.Verdic
 		}
 		a, err := s.authorOf(ctx, e, v, summary)
 		if err == nil {
-			err = r.checkMember(ctx, a)
+			err = r.checkAuthor(ctx, a)
 		}
 		if err != nil {
 			return err

@@ -95,7 +95,7 @@ func (s *Service) AdmitRejection(ctx context.Context, r *Rejection) error {
 	return s.takeAutomatic(r.Account)
 }
 
-// isList reports whether an address is an alias that is marked as a list or restricted to its members.
+// isList reports whether an address is an alias that is marked as a list or restricted.
 func (s *Service) isList(to covey.Address) bool {
 	dir := s.cfg.Forward.Directory
 	if domain := dir.AliasOf(to.Domain); domain != "" {
@@ -105,7 +105,7 @@ func (s *Service) isList(to covey.Address) bool {
 	if base, _ := to.Base(); err != nil {
 		alias, err = dir.Alias(base)
 	}
-	return err == nil && alias.Options&(directory.List|directory.MembersOnly) != 0
+	return err == nil && alias.Options&(directory.List|directory.MembersOnly|directory.NamedSenders) != 0
 }
 
 // NotifyRejection sends the notice for a rejection that AdmitRejection has admitted. Like Answer, it is

@@ -113,7 +113,8 @@ func errNonlocalTarget(t covey.Address) error {
 	return covey.Errorf(covey.Invalid, "invalid alias target %s: %s is not a local domain, and aliases can only point to local addresses", t, t.Domain)
 }
 
-// putAlias stores an alias whose domain exists. Without bindings, its targets are unbound.
+// putAlias stores an alias whose domain exists. Without bindings, its targets are unbound. The alias
+// keeps its senders if it has the option NamedSenders.
 func (s *State) putAlias(c Alias, bindings []Binding, isNew bool) error {
 	domain := s.domains[c.Address.Domain].id
 	s.preserveAlias(c.Address)
@@ -122,7 +123,7 @@ func (s *State) putAlias(c Alias, bindings []Binding, isNew bool) error {
 		if err := s.count(c.Address.Domain, 0, 1); err != nil {
 			return err
 		}
-	} else if err := s.db.exec("DELETE FROM alias WHERE domain = ?+0 AND local = ?||''", domain, c.Address.Local); err != nil {
+	} else if err := s.db.exec("DELETE FROM alias WHERE domain = ?+0 AND local = ?||'' AND (position >= 0 OR ?)", domain, c.Address.Local, c.Options&NamedSenders == 0); err != nil {
 		return err
 	}
 	for i, t := range c.Targets {

@@ -33,7 +33,12 @@ const (
 	// removed from the cluster is skipped, so that removing a domain never starts forwarding.
 	hasExternal
 
-	allAliasOptions = List | MembersOnly | hasExternal
+	// NamedSenders means that only the alias's senders may send to it, whether or not MembersOnly is
+	// set, and that the members may not send as it. It needs LevelPeople.
+	NamedSenders
+
+	allAliasOptions = List | MembersOnly | hasExternal // those of LevelInbound
+	restricted      = MembersOnly | NamedSenders
 )
 
 // An AliasEdit specifies what EditAlias does with its targets. The values are persisted.
@@ -50,30 +55,56 @@ const (
 
 // EditAlias creates or changes an alias. Unlike SetAlias, it accepts external targets, options and
 // up to MaxMembers accounts. A catch-all whose only target has an empty local part makes its domain
-// an alias for the target's domain.
+// an alias for the target's domain. For other aliases, such a target is everyone in their own domain;
+// adding it sets List and, unless the command clears that option, MembersOnly.
 type EditAlias struct {
 	Address    covey.Address
 	Edit       AliasEdit
 	Targets    []covey.Address
 	Set, Clear AliasOptions
 	origin     Origin // for loadTargets
+
+	// Senders, if not empty, are added to the named senders, removed from them, or else replace them,
+	// as SenderEdit says. Only removing them does not set NamedSenders. Clearing that option deletes them.
+	Senders    []covey.Address
+	SenderEdit AliasEdit
 }
 
-func (EditAlias) format() commandFormat { return commandFormat{version11, typeEditAlias} }
+func (c EditAlias) format() commandFormat {
+	if len(c.Senders) > 0 || (c.Set|c.Clear)&NamedSenders != 0 {
+		return commandFormat{version17, typeEditList}
+	}
+	return commandFormat{version11, typeEditAlias}
+}
 
 func (EditAlias) changes() dumpChange { return dumpChange{} }
 
 func (c EditAlias) encode(b []byte) []byte {
 	b = appendTargets(append(appendAddress(b, c.Address), byte(c.Edit)), c.Targets)
-	return append(b, byte(c.Set), byte(c.Clear), byte(c.origin))
+	b = append(b, byte(c.Set), byte(c.Clear), byte(c.origin))
+	if c.format().version == version17 {
+		b = append(appendTargets(b, c.Senders), byte(c.SenderEdit))
+	}
+	return b
 }
 
-func readEditAlias(r *wire.Reader) EditAlias {
+func readEditAlias(r *wire.Reader) EditAlias { return readAliasChange(r, allAliasOptions) }
+
+func readEditList(r *wire.Reader) EditAlias {
+	c := readAliasChange(r, allAliasOptions|NamedSenders)
+	c.Senders, c.SenderEdit = readList(r, 2, MaxSenders, readAddress), AliasEdit(r.Byte())
+	if max(c.Edit, c.SenderEdit) > RemoveTargets || c.origin != FromCovey || c.format().version != version17 {
+		r.Fail("invalid change of senders")
+	}
+	return c
+}
+
+func readAliasChange(r *wire.Reader, known AliasOptions) EditAlias {
 	c := EditAlias{
 		Address: readAddress(r), Edit: AliasEdit(r.Byte()), Targets: readList(r, 2, maxListTargets, readAddress),
 		Set: AliasOptions(r.Byte()), Clear: AliasOptions(r.Byte()), origin: Origin(r.Byte()),
 	}
-	if c.Edit > loadTargets || (c.Set|c.Clear)&^allAliasOptions != 0 || c.origin > FromOutside {
+	if c.Edit > loadTargets || (c.Set|c.Clear)&^known != 0 || c.origin > FromOutside {
 		r.Fail("invalid alias change")
 	}
 	return c
@@ -125,7 +156,17 @@ func (c EditAlias) apply(s *State) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.putEdited(a, list, current)
+	if len(c.Senders) == 0 {
+		return s.putEdited(a, list, current)
+	}
+	senders, rejection, err := c.editSenders(s, current.senders)
+	if rejection != nil || err != nil {
+		return rejection, err
+	}
+	if rejection, err := s.putEdited(a, list, current); rejection != nil || err != nil || a.Options&NamedSenders == 0 {
+		return rejection, err
+	}
+	return nil, s.putSenders(a.Address, senders)
 }
 
 // errUpgradeForForwarding is returned while some nodes do not support LevelInbound.
@@ -138,7 +179,10 @@ func (s *Service) EditAlias(ctx context.Context, c EditAlias) error {
 	if len(c.Targets) > maxListTargets {
 		return errTooManyTargets(c.Address)
 	}
-	if c.Edit > RemoveTargets || (c.Set|c.Clear)&^(List|MembersOnly) != 0 {
+	if len(c.Senders) > MaxSenders {
+		return errTooManySenders(c.Address)
+	}
+	if max(c.Edit, c.SenderEdit) > RemoveTargets || (c.Set|c.Clear)&^(List|restricted) != 0 {
 		return covey.Errorf(covey.Invalid, "invalid change to alias %s", aliasName(c.Address))
 	}
 	c.Address, c.Targets = s.state.canonical(c.Address), slices.Clone(c.Targets)
@@ -146,6 +190,18 @@ func (s *Service) EditAlias(ctx context.Context, c EditAlias) error {
 		if c.Targets[i] = s.state.canonicalTarget(t); t.Local != "" && c.Edit != RemoveTargets {
 			s.prefetch(ctx, c.Targets[i])
 		}
+	}
+	c.Senders = slices.Clone(c.Senders)
+	for i, addr := range c.Senders {
+		if c.Senders[i] = s.state.canonical(addr); c.SenderEdit != RemoveTargets {
+			s.prefetch(ctx, c.Senders[i])
+		}
+	}
+	if s.Level() < LevelPeople {
+		if len(c.Senders) > 0 || c.Set&NamedSenders != 0 || (Alias{Address: c.Address, Targets: c.Targets}).Everyone() {
+			return errUpgradeForLists
+		}
+		c.Clear &^= NamedSenders // no alias has it yet
 	}
 	if s.Level() < LevelInbound {
 		return s.editPlainAlias(ctx, c)
@@ -234,8 +290,21 @@ func (c EditAlias) applyTo(old Alias, states []Target) (Alias, error) {
 	case len(a.Targets) > MaxTargets:
 		a.Options |= List
 	}
-	wholeDomain := func(t covey.Address) bool { return t.Local == "" }
-	if slices.ContainsFunc(a.Targets, wholeDomain) && (a.Address.Local != "" || len(a.Targets) > 1 || a.Options != 0) {
+	if len(c.Senders) > 0 && c.SenderEdit != RemoveTargets {
+		a.Options |= NamedSenders
+	}
+	everyone := c.Edit <= RemoveTargets && a.Everyone()
+	if everyone {
+		if a.Options |= List; !old.Everyone() {
+			a.Options |= MembersOnly &^ c.Clear
+		}
+	}
+	wholeDomain := func(t covey.Address) bool { return t.Local == "" && !(everyone && isEveryone(a.Address, t)) }
+	switch {
+	case !slices.ContainsFunc(a.Targets, wholeDomain):
+	case a.Address.Local != "":
+		return a, covey.Errorf(covey.Invalid, "alias %s can include everyone in its own domain only; for another domain, create a list there and add that list", name)
+	case len(a.Targets) > 1 || a.Options != 0:
 		return a, covey.Errorf(covey.Invalid, "alias %s: @DOMAIN must be the only target of a catch-all that has no options", name)
 	}
 	return a, nil
@@ -284,6 +353,10 @@ func (s *State) checkAnyTarget(from, t covey.Address) (any, error) {
 	}
 	primary := aliasedDomain(catchAll.targets)
 	switch {
+	case isEveryone(from, t) && primary != "":
+		return covey.Errorf(covey.Invalid, "%s is an alias for %s; create the list there, and it works in both domains", t.Domain, primary), nil
+	case isEveryone(from, t):
+		return nil, nil
 	case t.Local == "" && t.Domain == from.Domain:
 		return covey.Errorf(covey.Invalid, "domain %s cannot be an alias for itself", t.Domain), nil
 	case t.Local == "" && primary != "":

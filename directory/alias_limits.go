@@ -25,7 +25,7 @@ func (s *Service) checkExpansion(from covey.Address, proposed Alias) error {
 }
 
 // LeadingTo returns the aliases that expand to an address, directly or indirectly, in unspecified
-// order.
+// order. Lists of everyone in a domain lead to the address @domain, not to each account.
 func (s *Service) LeadingTo(addr covey.Address) ([]covey.Address, error) {
 	list, err := s.state.leadingTo(s.state.canonical(addr))
 	if err != nil {
@@ -152,7 +152,7 @@ func (s *State) eachTarget(f func(from covey.Address, r reference) error) error 
 	for name, d := range s.domains {
 		names[d.id] = name
 	}
-	return s.db.query("SELECT domain, local, target_local, target_domain, "+bindingColumns+" FROM alias", nil, func(q *sqlite.Stmt) error {
+	return s.db.query("SELECT domain, local, target_local, target_domain, "+bindingColumns+" FROM alias WHERE position >= 0", nil, func(q *sqlite.Stmt) error {
 		from, to := covey.Address{Local: q.ColumnText(1), Domain: names[q.ColumnInt64(0)]}, covey.Address{Local: q.ColumnText(2), Domain: q.ColumnText(3)}
 		return f(from, reference{to, scanBinding(q, 4)})
 	})

@@ -119,6 +119,8 @@ type DumpedAlias struct {
 	Options AliasOptions    `json:"options,omitempty"`
 
 	Bindings []Binding `json:"bindings,omitempty"` // one per target, or none if the targets are unbound
+
+	Senders []DumpedSender `json:"senders,omitempty"`
 }
 
 func (a *DumpedAlias) addTarget(r reference) {

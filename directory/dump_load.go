@@ -175,6 +175,8 @@ func aliasPages(aliases []DumpedAlias) (list []Command) {
 	var plain, bound []DumpedAlias
 	for _, a := range aliases {
 		switch small := len(a.Targets) <= MaxTargets; {
+		case a.needsLevelPeople():
+			list = append(list, loadList{a})
 		case a.Bindings != nil && small:
 			bound = append(bound, a)
 		case a.Bindings != nil: // may need most of the size limit of a command
@@ -406,7 +408,14 @@ func (s *State) loadAlias(a DumpedAlias) (any, error) {
 	case current.account != nil:
 		return covey.Errorf(covey.Exists, "%s is an account and cannot also be an alias", alias.Address), nil
 	}
-	return nil, s.putAlias(alias, a.Bindings, true)
+	if err := s.putAlias(alias, a.Bindings, true); err != nil || len(a.Senders) == 0 {
+		return nil, err
+	}
+	var senders []reference
+	for _, sender := range a.Senders {
+		senders = append(senders, reference{sender.Address.Address(), sender.Binding})
+	}
+	return nil, s.putSenders(alias.Address, senders)
 }
 
 // adminPages returns the commands that load the roles, tokens and audit entries of a dump page.

@@ -73,6 +73,9 @@ func (s *State) preserveAlias(addr covey.Address) {
 		for _, r := range current.references() {
 			old.addTarget(r)
 		}
+		for _, r := range current.senders {
+			old.addSender(r)
+		}
 		if d.oldAliases[key] = nil; old.Targets != nil {
 			d.oldAliases[key] = &old
 		}

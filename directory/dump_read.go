@@ -265,7 +265,7 @@ func (d *dumper) readAliases(page *Dump) (more bool, err error) {
 	aliases := make(map[aliasKey]*DumpedAlias)
 	last, targets := d.lastAlias, 0
 	// The position skips the rows of the last alias read.
-	err = d.db.query(`SELECT domain, local, target_local, target_domain, origin, options, `+bindingColumns+` FROM alias
+	err = d.db.query(`SELECT domain, local, target_local, target_domain, origin, options, `+bindingColumns+`, position FROM alias
 		WHERE (domain, local, position) > (?+0, ?||'', ?+0) ORDER BY domain, local, position`,
 		[]any{last.domain, last.local, int64(maxListTargets)}, func(q *sqlite.Stmt) error {
 			if key := (aliasKey{q.ColumnInt64(0), q.ColumnText(1)}); key != last {
@@ -273,10 +273,16 @@ func (d *dumper) readAliases(page *Dump) (more bool, err error) {
 					return errPageFull
 				}
 				last = key
-				aliases[key] = &DumpedAlias{Address: DumpedAddress{key.local, d.domainNames[key.domain]}, Origin: Origin(q.ColumnInt64(4)), Options: AliasOptions(q.ColumnInt64(5))}
+				aliases[key] = &DumpedAlias{Address: DumpedAddress{key.local, d.domainNames[key.domain]}}
 			}
 			targets++
-			aliases[last].addTarget(reference{covey.Address{Local: q.ColumnText(2), Domain: q.ColumnText(3)}, scanBinding(q, 6)})
+			a, r := aliases[last], reference{covey.Address{Local: q.ColumnText(2), Domain: q.ColumnText(3)}, scanBinding(q, 6)}
+			if q.ColumnInt64(9) < 0 {
+				a.addSender(r)
+				return nil
+			}
+			a.Origin, a.Options = Origin(q.ColumnInt64(4)), AliasOptions(q.ColumnInt64(5))
+			a.addTarget(r)
 			return nil
 		})
 	if more = errors.Is(err, errPageFull); err != nil && !more {

@@ -16,9 +16,11 @@ type Expansion struct {
 
 	External []Forward // no address appears twice for the same account or for aliases
 
-	// Restricted lists the aliases of which the sender must be a member. It leaves out those that
-	// are reached through another restricted alias.
+	// Restricted lists the aliases to which the sender must be allowed to post; see CheckAuthor. An
+	// alias with MembersOnly that is reached through another restricted alias is in Waived instead.
+	// Named senders are never waived, because the members of an alias are members of the outer one too.
 	Restricted []covey.Address
+	Waived     []covey.Address
 
 	LocalForward bool // one of the accounts on the way forwards to a local address
 }
@@ -138,9 +140,15 @@ func (r *resolver) addCopy(a Account) error {
 
 // alias expands the targets of an alias that has not been visited yet.
 func (r *resolver) alias(addr covey.Address, a aliasData, depth int) error {
-	if a.options&MembersOnly != 0 && !r.inRestricted {
+	switch {
+	case a.options&restricted == 0:
+	case !r.inRestricted:
 		r.restricted, r.inRestricted = append(r.restricted, addr), true
 		defer func() { r.inRestricted = false }()
+	case a.options&NamedSenders != 0:
+		r.restricted = append(r.restricted, addr)
+	default:
+		r.waived = append(r.waived, addr)
 	}
 	via := addr
 	if via.Local == "" {
@@ -155,6 +163,8 @@ func (r *resolver) alias(addr covey.Address, a aliasData, depth int) error {
 		}
 		key := r.state.canonical(t)
 		switch _, local := r.state.domain(key.Domain); {
+		case isEveryone(addr, key) && a.origin == FromCovey:
+			err = r.everyone(addr.Domain, depth+1)
 		case local:
 			_, err = r.address(key, depth+1)
 		case a.options&hasExternal != 0 || a.origin == FromOutside && r.forwardSynced || addr == r.proposed.Address:

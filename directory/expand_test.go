@@ -47,7 +47,7 @@ func TestExpandAndOwners(t *testing.T) {
 	for what, err := range map[string]error{
 		"typo in an alias": alias("bad", "anne", 0), "typo in a domain alias": alias("bad", "anne@old.example", 0),
 		"typo in a forward": forward("ann", "bop", 0), "forward to a restricted alias": forward("bob", "board", 0),
-		"forward to oneself": forward("ann", "ann@old.example", 0), "whole domain for an address": alias("bad", "@example.org", 0),
+		"forward to oneself": forward("ann", "ann@old.example", 0), "whole domain for an address": alias("bad", "@old.example", 0),
 	} {
 		if err == nil {
 			t.Errorf("%s was accepted", what)

@@ -110,6 +110,8 @@ const (
 	typeAddInvitations      = 130
 	typeAcceptInvitation    = 131
 	typeCancelInvitation    = 132
+	typeEditList            = 135
+	typeLoadList            = 136
 )
 
 // A commandFormat is the first two bytes of an encoded command.
@@ -198,6 +200,8 @@ var decoders = map[commandFormat]decoder{
 	{version17, typeAddInvitations}:      decoderOf(readAddInvitations),
 	{version17, typeAcceptInvitation}:    decoderOf(readAcceptInvitation),
 	{version17, typeCancelInvitation}:    decoderOf(readCancelInvitation),
+	{version17, typeEditList}:            decoderOf(readEditList),
+	{version17, typeLoadList}:            decoderOf(readLoadList),
 }
 
 // Encode returns the form in which c is replicated and logged.

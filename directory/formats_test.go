@@ -9,7 +9,7 @@ import (
 )
 
 func allSamples() []Command {
-	return slices.Concat(samples(), recoverySamples(), growSamples(), adminSamples(), consoleSamples(), shareSamples(), referenceSamples(), creatorSamples(), standbySamples(), invitationSamples())
+	return slices.Concat(samples(), recoverySamples(), growSamples(), adminSamples(), consoleSamples(), shareSamples(), referenceSamples(), creatorSamples(), standbySamples(), listSamples(), invitationSamples())
 }
 
 // A command that an older node cannot decode would stop that node's replica.

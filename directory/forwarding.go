@@ -180,7 +180,7 @@ func (s *Service) checkForward(ctx context.Context, a Account, to covey.Address)
 	case err != nil:
 		return err
 	case len(x.Restricted) > 0:
-		return forwardError(covey.Denied, "cannot forward to %s: it accepts mail only from its members", to)
+		return forwardError(covey.Denied, "cannot forward to %s: it accepts mail only from its members or named senders", to)
 	case len(x.Accounts) == 1 && len(x.External) == 0 && x.Accounts[0].ID == a.ID:
 		return forwardError(covey.Invalid, "cannot forward to %s: it is an address of the same account; keep a copy instead", to)
 	}

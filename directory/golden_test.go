@@ -38,6 +38,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-console.golden":   consoleSamples(),
 		"commands-share.golden":     shareSamples(),
 		"commands-reference.golden": referenceSamples(),
+		"commands-list.golden":      listSamples(),
 		"commands-standby.golden":   standbySamples(),
 		"commands-creator.golden":   creatorSamples(),
 		"commands-invite.golden":    invitationSamples(),
@@ -46,7 +47,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		var got strings.Builder
 		for _, c := range commands {
 			fmt.Fprintf(&got, "%T %x\n", c, Encode(c))
-			if again, err := Decode(Encode(c)); err != nil || !cmp.Equal(c, again, cmpopts.EquateEmpty()) {
+			if again, err := Decode(Encode(c)); err != nil || !cmp.Equal(c, again, cmpopts.EquateEmpty(), cmp.AllowUnexported(EditAlias{})) {
 				t.Errorf("%T decodes as %+v, %v", c, again, err)
 			}
 		}

@@ -54,10 +54,14 @@ func (s *State) read(addr covey.Address) (row, error) {
 	if err != nil || r.account != nil {
 		return r, err
 	}
-	err = s.db.query("SELECT target_local, target_domain, origin, options, "+bindingColumns+" FROM alias WHERE domain = ?+0 AND local = ?||'' ORDER BY position",
+	err = s.db.query("SELECT target_local, target_domain, origin, options, "+bindingColumns+", position FROM alias WHERE domain = ?+0 AND local = ?||'' ORDER BY position",
 		[]any{d.id, addr.Local}, func(q *sqlite.Stmt) error {
-			r.targets = append(r.targets, covey.Address{Local: q.ColumnText(0), Domain: q.ColumnText(1)})
-			r.bindings = append(r.bindings, scanBinding(q, 4))
+			to := covey.Address{Local: q.ColumnText(0), Domain: q.ColumnText(1)}
+			if q.ColumnInt64(7) < 0 {
+				r.senders = append(r.senders, reference{to, scanBinding(q, 4)})
+				return nil
+			}
+			r.targets, r.bindings = append(r.targets, to), append(r.bindings, scanBinding(q, 4))
 			r.aliasOrigin, r.aliasOptions = Origin(q.ColumnInt64(2)), AliasOptions(q.ColumnInt64(3))
 			return nil
 		})
@@ -313,7 +317,7 @@ func (s *State) aliases(domain, prefix, after string, limit int) ([]Alias, error
 	// CROSS JOIN makes SQLite select the page first instead of scanning all aliases.
 	err := s.db.query(`SELECT alias.local, target_local, target_domain, origin, options FROM
 		(SELECT DISTINCT local FROM alias WHERE domain = ?1+0 AND local >= ?2||'' AND local < ?3||'' ORDER BY local LIMIT ?4+0) AS page
-		CROSS JOIN alias ON alias.domain = ?1+0 AND alias.local = page.local ORDER BY alias.local, position`,
+		CROSS JOIN alias ON alias.domain = ?1+0 AND alias.local = page.local AND position >= 0 ORDER BY alias.local, position`,
 		[]any{d.id, first, end, int64(limit)}, func(q *sqlite.Stmt) error {
 			addr := covey.Address{Local: q.ColumnText(0), Domain: domain}
 			if n := len(list); n == 0 || list[n-1].Address != addr {
@@ -375,4 +379,5 @@ func (s *State) publishEntry(addr covey.Address, e entry) {
 	s.addresses.put(s.domains[addr.Domain].id, addr.Local, e)
 	s.targets.Delete(addr)
 	s.lists.Delete(addr)
+	s.everyone.Delete(addr.Domain)
 }

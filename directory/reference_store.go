@@ -280,16 +280,18 @@ func appendBoundAlias(b []byte, a DumpedAlias) []byte {
 }
 
 func readLoadAliases(r *wire.Reader) loadAliases {
-	return loadAliases{readList(r, 5, maxLoadEntries, func(r *wire.Reader) DumpedAlias {
-		a := DumpedAlias{
-			Address: readDumpedAddress(r), Targets: readList(r, 2, maxListTargets, readDumpedAddress),
-			Bindings: readList(r, 3, maxListTargets, readBinding), Options: AliasOptions(r.Byte()),
-		}
-		if len(a.Targets) == 0 || len(a.Bindings) != len(a.Targets) || a.Options&^allAliasOptions != 0 {
-			r.Fail("invalid alias")
-		}
-		return a
-	})}
+	return loadAliases{readList(r, 5, maxLoadEntries, func(r *wire.Reader) DumpedAlias { return readBoundAlias(r, allAliasOptions) })}
+}
+
+func readBoundAlias(r *wire.Reader, known AliasOptions) DumpedAlias {
+	a := DumpedAlias{
+		Address: readDumpedAddress(r), Targets: readList(r, 2, maxListTargets, readDumpedAddress),
+		Bindings: readList(r, 3, maxListTargets, readBinding), Options: AliasOptions(r.Byte()),
+	}
+	if len(a.Targets) == 0 || len(a.Bindings) != len(a.Targets) || a.Options&^known != 0 {
+		r.Fail("invalid alias")
+	}
+	return a
 }
 
 func (c loadAliases) apply(s *State) (any, error) { return loadEach(c.Aliases, s.loadAlias) }

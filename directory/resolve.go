@@ -97,6 +97,12 @@ func (s *Service) Owns(ctx context.Context, id covey.AccountID, from covey.Addre
 	return slices.ContainsFunc(list, func(a Account) bool { return a.ID == id }), nil
 }
 
+// KnownOwner is like Owns, but uses only the local replica and ignores the account's Policy.
+func (s *Service) KnownOwner(id covey.AccountID, from covey.Address) bool {
+	x, _ := s.expand(resolver{mode: findOwners}, from) // an address that fails to expand has no owners
+	return slices.ContainsFunc(x.Accounts, func(a Account) bool { return a.ID == id })
+}
+
 // ErrNoDomain is returned by Resolve while the directory has no domains, as on a new node or one
 // that lost its disk. Such a node must defer mail instead of rejecting the recipient as unknown.
 var ErrNoDomain = covey.Errorf(covey.Unavailable, "no domains are configured yet; add one with `covey domain add`")
@@ -116,7 +122,7 @@ func (s *Service) expand(r resolver, to covey.Address) (Expansion, error) {
 	}
 	switch {
 	case len(r.found)+len(r.external) > 0:
-		return Expansion{Accounts: r.found, External: r.external, Restricted: r.restricted, LocalForward: r.localForward}, nil
+		return Expansion{Accounts: r.found, External: r.external, Restricted: r.restricted, Waived: r.waived, LocalForward: r.localForward}, nil
 	case r.sourceErr != nil:
 		return Expansion{}, fmt.Errorf("resolve %s: %w", to, r.sourceErr)
 	}
@@ -137,6 +143,7 @@ type resolver struct {
 	found      []Account
 	external   []Forward
 	restricted []covey.Address
+	waived     []covey.Address
 	sourceErr  error // first error from refresh; if set, the address must not be reported as unknown
 
 	foundIDs      map[covey.AccountID]bool // index of found; allocated lazily
@@ -255,10 +262,10 @@ func (r *resolver) exact(to covey.Address, depth int) (hit bool, err error) {
 		return false, err
 	case e.kind == kindAccount:
 		return true, r.account(e.account, depth)
-	case r.mode == findOwners && a.options&(List|MembersOnly) != 0:
+	case r.mode == findOwners && a.options&(List|restricted) != 0:
 		r.reached++ // so that a list of postmasters does not leave the right to the oldest account
 		return true, nil
-	case len(r.forwarders) > 0 && a.options&MembersOnly != 0: // forwarding must not bypass the restriction
+	case len(r.forwarders) > 0 && a.options&restricted != 0: // forwarding must not bypass the restriction
 		return true, nil
 	case r.seen[to]:
 		return true, nil
@@ -286,10 +293,14 @@ func (r *resolver) add(a Account) error {
 		return nil
 	}
 	if len(r.found) >= r.maxAccounts {
-		return covey.Errorf(covey.Limit, "%w", covey.Boundf("the address expands to more than %d accounts", r.maxAccounts))
+		return errTooManyAccounts(r.maxAccounts)
 	}
 	r.found = append(r.found, a)
 	return nil
+}
+
+func errTooManyAccounts(limit int) error {
+	return covey.Errorf(covey.Limit, "%w", covey.Boundf("the address expands to more than %d accounts", limit))
 }
 
 // namedPostmaster expands Settings.Postmaster, and reports whether that reaches anyone.

@@ -96,6 +96,7 @@ type caches struct {
 	addresses   *addressCache
 	targets     *recent.Map[covey.Address, aliasData]       // aliases with up to MaxTargets targets
 	lists       *recent.Map[covey.Address, aliasData]       // larger aliases
+	everyone    *recent.Map[string, []Account]              // the enabled accounts of a domain
 	forwarders  map[covey.AccountID]struct{}                // every account that forwards, and some that no longer do
 	controls    map[controlKey]struct{}                     // every control, and some that no longer exist
 	secrets     *recent.Map[covey.AccountID, secret]        // credentials of existing accounts
@@ -109,6 +110,7 @@ const cachedLists = 32
 type aliasData struct {
 	targets  []covey.Address // shared; must not be modified
 	bindings []Binding       // of the targets; shared
+	senders  []reference     // shared
 	options  AliasOptions
 	origin   Origin
 }
@@ -125,6 +127,7 @@ func newCaches(cfg Config) caches {
 		addresses:   newAddressCache(cfg.AddressBytes),
 		targets:     recent.New[covey.Address, aliasData](rows),
 		lists:       recent.New[covey.Address, aliasData](cachedLists),
+		everyone:    recent.New[string, []Account](cachedLists),
 		forwarders:  make(map[covey.AccountID]struct{}),
 		controls:    make(map[controlKey]struct{}),
 		secrets:     recent.New[covey.AccountID, secret](rows),
@@ -163,12 +166,13 @@ type row struct {
 	account      *Credentials
 	targets      []covey.Address // immutable once read
 	bindings     []Binding       // of the targets
+	senders      []reference     // see NamedSenders
 	aliasOrigin  Origin
 	aliasOptions AliasOptions
 }
 
 func (r row) alias() aliasData {
-	return aliasData{r.targets, r.bindings, r.aliasOptions, r.aliasOrigin}
+	return aliasData{r.targets, r.bindings, r.senders, r.aliasOptions, r.aliasOrigin}
 }
 
 func (r row) references() []reference { return references(r.targets, r.bindings) }

@@ -135,6 +135,9 @@ func replyTo(st stage, k Kind, err error) *smtp.SMTPError {
 	if errors.Is(err, delivery.ErrMembersOnly) {
 		return newReply(550, 5, 7, 2, "Only members may send to this address")
 	}
+	if errors.Is(err, directory.ErrNamedSenders) {
+		return newReply(550, 5, 7, 2, "Only certain people may send to this address")
+	}
 	if errors.Is(err, delivery.ErrOvertaken) {
 		return newReply(451, 4, 3, 0, "An identical message was just delivered; try again later for a second copy")
 	}

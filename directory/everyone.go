@@ -1,0 +1,77 @@
+package directory
+
+import (
+	"slices"
+
+	"zombiezen.com/go/sqlite"
+
+	"github.com/covey-mail/covey"
+)
+
+// From LevelPeople on, an alias can have its own domain, written @domain, as a target. That target
+// stands for the accounts that the domain has when a message arrives, except for disabled ones. Other
+// domains are not allowed: in a Postfix table, such a target means the same user in that domain.
+
+// isEveryone reports whether a target of an alias stands for all accounts of the alias's domain.
+func isEveryone(alias, target covey.Address) bool {
+	return alias.Local != "" && target == covey.Address{Domain: alias.Domain}
+}
+
+// Everyone reports whether one of the alias's targets is everyone in its domain.
+func (a Alias) Everyone() bool {
+	return a.Origin == FromCovey && slices.ContainsFunc(a.Targets, func(t covey.Address) bool { return isEveryone(a.Address, t) })
+}
+
+// ListsOfEveryone returns the aliases that reach everyone in a domain, directly or through other
+// aliases, in unspecified order. It leaves out catch-alls.
+func (s *Service) ListsOfEveryone(domain string) ([]covey.Address, error) {
+	list, err := s.LeadingTo(covey.Address{Domain: domain})
+	return slices.DeleteFunc(list, func(a covey.Address) bool { return a.Local == "" }), err
+}
+
+// enabledAccounts returns the accounts of a domain that are not disabled. It stops at one more than
+// MaxMembers. The slice is shared and must not be modified.
+func (s *State) enabledAccounts(domain string) ([]Account, error) {
+	s.viewMu.Lock()
+	list, ok := s.everyone.Load(domain)
+	s.viewMu.Unlock()
+	if ok {
+		return list, nil
+	}
+	s.mu.Lock() // held until the list is cached, so that no command can intervene
+	defer s.mu.Unlock()
+	if err := s.checkOpen(); err != nil {
+		return nil, err
+	}
+	// A withdrawn account is always disabled.
+	err := s.db.query("SELECT "+accountColumns+" FROM account WHERE domain = ?+0 AND NOT disabled ORDER BY local LIMIT ?+0",
+		[]any{s.domains[domain].id, int64(MaxMembers + 1)}, func(q *sqlite.Stmt) error {
+			list = append(list, scanAccount(q, domain).Account)
+			return nil
+		})
+	if err != nil {
+		return nil, err
+	}
+	s.viewMu.Lock()
+	defer s.viewMu.Unlock()
+	s.everyone.Store(domain, list)
+	return list, nil
+}
+
+// everyone expands all enabled accounts of a domain. It does not query the external source, which
+// would take one query per account and message.
+func (r *resolver) everyone(domain string, depth int) error {
+	list, err := r.state.enabledAccounts(domain)
+	if err != nil {
+		return err
+	}
+	if len(list) > MaxMembers { // the list is incomplete, even if forwarding reduces it to fewer mailboxes
+		return errTooManyAccounts(MaxMembers)
+	}
+	for _, a := range list {
+		if err := r.account(a, depth); err != nil {
+			return err
+		}
+	}
+	return nil
+}

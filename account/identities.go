@@ -13,7 +13,7 @@ import (
 
 const (
 	maxAliases      = 50     // aliases offered as senders
-	maxAliasScan    = 50_000 // with more aliases than this in the directory, Aliases skips its lookup, which may scan them all
+	maxAliasScan    = 50_000 // with more aliases than this in the directory, ReceivingAliases skips its lookup, which may scan them all
 	maxOwnAddresses = 100    // returned by Addresses
 )
 
@@ -44,8 +44,9 @@ func (u *User) ProfileName() (name string, err error) {
 // Identities returns the choices for the From field, starting with the primary address. It appends
 // the draft's current From value, unless that is empty or already in the list.
 func (u *User) Identities(current string) []string {
-	list := []string{u.Identity(u.account.Address)}
-	for _, a := range u.Aliases() {
+	var list []string
+	addresses := append([]covey.Address{u.account.Address}, u.Aliases()...)
+	for _, a := range append(addresses, u.inDomainAliases(addresses)...) {
 		list = append(list, u.Identity(a))
 	}
 	if current != "" && !slices.Contains(list, current) {
@@ -54,9 +55,34 @@ func (u *User) Identities(current string) []string {
 	return list
 }
 
-// Aliases returns up to 50 aliases that deliver to the account, excluding catch-alls. It returns nil
-// if the lookup fails or the directory has too many aliases to search.
-func (u *User) Aliases() []covey.Address {
+// inDomainAliases returns up to 50 other forms of the addresses, in the aliases of the account's domain,
+// that the user may send as.
+func (u *User) inDomainAliases(addresses []covey.Address) (list []covey.Address) {
+	for _, domain := range u.cfg.Directory.DomainAliases(u.account.Address.Domain) {
+		for _, a := range addresses {
+			form := covey.Address{Local: a.Local, Domain: domain}
+			if len(list) < maxAliases && a.Domain == u.account.Address.Domain && !slices.Contains(addresses, form) && u.cfg.Directory.KnownOwner(u.account.ID, form) {
+				list = append(list, form)
+			}
+		}
+	}
+	return list
+}
+
+// Aliases returns up to 50 of the ReceivingAliases that the user may send as.
+func (u *User) Aliases() (list []covey.Address) {
+	for _, a := range u.ReceivingAliases() {
+		if len(list) < maxAliases && u.cfg.Directory.KnownOwner(u.account.ID, a) {
+			list = append(list, a)
+		}
+	}
+	return list
+}
+
+// ReceivingAliases returns the aliases and lists that have the account as a target, directly or not,
+// excluding catch-alls. It returns nil if the lookup fails or the directory has too many aliases to
+// search.
+func (u *User) ReceivingAliases() []covey.Address {
 	total := int64(0)
 	for _, d := range u.cfg.Directory.Domains() {
 		total += d.Aliases
@@ -73,7 +99,7 @@ func (u *User) Aliases() []covey.Address {
 	slices.SortFunc(list, func(a, b covey.Address) int {
 		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Local, b.Local))
 	})
-	return list[:min(len(list), maxAliases)]
+	return list
 }
 
 // Addresses returns up to 100 addresses that the user may send as, starting with the primary

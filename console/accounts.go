@@ -1,7 +1,6 @@
 package console
 
 import (
-	"crypto/rand"
 	"errors"
 	"net/http"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/internal/bytesize"
 	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -29,11 +27,11 @@ func (v *request) addAccount() error {
 		return err
 	}
 	password, generated := v.newPassword()
-	u, err := call(v, ops.UserAdd, admin.UserRequest{Address: v.newAddress(), Password: &password, Quota: &quota})
+	u, err := call(v, ops.UserAdd, admin.UserRequest{Address: v.newAddress(), Password: &password, Quota: &quota, Info: map[string]string{nameField: v.field("name")}})
 	if err != nil {
 		return err
 	}
-	notice := u.Address + " was created." + shortPasswordWarning(password)
+	notice := u.Address + " was created."
 	if name := v.field("name"); name != "" {
 		if _, err := call(v, ops.UserSet, admin.UserRequest{Address: u.Address, Info: map[string]string{nameField: name}}); err != nil {
 			notice += " The name was not saved: " + v.explain(err).Text
@@ -45,23 +43,18 @@ func (v *request) addAccount() error {
 	return v.done(accountURL("show", u.Address), notice)
 }
 
-// newPassword returns the password in the form, or generates one of 100 bits if the field is empty.
+// newPassword returns the password in the form, or generates one if the field is empty.
 func (v *request) newPassword() (password string, generated bool) {
 	if password = v.r.PostForm.Get("password"); password != "" {
 		return password, false
 	}
-	return strings.ReplaceAll(webui.GroupKey(strings.ToLower(rand.Text()[:20])), " ", "-"), true
+	return v.s.cfg.Control.PasswordPolicy().Generate(), true
 }
 
 var shortPasswordText = "The password is shorter than " + plural(password.ShortLength, "character") + " and easy to guess."
 
-// shortPasswordWarning returns a sentence to append to a notice, or "".
-func shortPasswordWarning(text string) string {
-	if password.IsShort("{PLAIN}" + text) {
-		return " " + shortPasswordText
-	}
-	return ""
-}
+// MinPasswordLength returns the number of characters that a new password needs.
+func (p view) MinPasswordLength() int { return p.request.s.cfg.Control.PasswordPolicy().MinLength }
 
 // showPassword shows a generated password. It is never stored, not even in the notice cookie.
 func (v *request) showPassword(address, notice, password string) error {

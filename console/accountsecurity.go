@@ -34,7 +34,7 @@ func (v *request) resetPassword() error {
 	if err != nil {
 		return err
 	}
-	notice := "The password was changed." + shortPasswordWarning(password)
+	notice := "The password was changed."
 	if generated {
 		return v.showPassword(u.Address, notice, password)
 	}

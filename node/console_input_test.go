@@ -34,7 +34,7 @@ func TestConsoleUntidyInput(t *testing.T) {
 	u.post("/domains", "name", "Bücher.test").expect(200, "was added", stored)
 	u.get("/domains?q="+name).expect(200, stored)
 	u.post("/domains/two-factor?name="+name).expect(200, "now optional")
-	u.post("/accounts/new", "address", "ann@bücher.test", "name", "Ann Öl", "password", "a").expect(200, "was created", "easy to guess")
+	u.post("/accounts/new", "address", "ann@bücher.test", "name", "Ann Öl", "password", "a green tandem").expect(200, "was created")
 	u.get("/accounts?q="+name).expect(200, "ann@"+stored, "Ann Öl")
 	u.get("/accounts?q=a@"+name).expect(200, "ann@"+stored)
 	u.post("/aliases/new", "address", "sales@bücher.test", "targets", "ann@bücher.test").expect(200, "was created")
@@ -46,6 +46,8 @@ func TestConsoleUntidyInput(t *testing.T) {
 		t.Fatal("a domain with an account was removed")
 	}
 	u.get("/audit?target="+name).expect(200, "domain.add", "Failed: in use")
+	u.post("/accounts/share?address=bob@example.org", "delegate", "Ann@example.org, eve@example.org").expect(422, "Ann@example.org, eve@example.org&#34; is not a valid email address: enter only one address.")
+	u.post("/accounts/share?address=bob@example.org", "delegate", "sales@bücher.test").expect(404, "is an alias", "!Sales@")
 	u.get("/trace?q=ann@" + name).expect(200)
 
 	export := u.get("/accounts/export").body

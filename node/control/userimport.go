@@ -113,7 +113,7 @@ type bareAccount struct {
 	disabled bool
 }
 
-// sortOut rejects the lines with a false password, skips those that must not change an existing
+// sortOut rejects the lines with a false or forbidden password, skips those that must not change an existing
 // account, and returns the accounts to create without a password.
 func (im *userImport) sortOut(ctx context.Context) (bare []bareAccount, err error) {
 	for i, line := range im.req.Lines {
@@ -127,6 +127,10 @@ func (im *userImport) sortOut(ctx context.Context) (bare []bareAccount, err erro
 		}
 		if err := checkCleartext(line); err != nil && !none && !im.req.Verbatim {
 			im.fail(i, fmt.Errorf("%w; import the file with this version of covey user import", err))
+			continue
+		}
+		if err := im.checkPolicy(ctx, i, addr); err != nil {
+			im.fail(i, err)
 			continue
 		}
 		a, err := im.s.cfg.Directory.Lookup(ctx, addr)

@@ -19,7 +19,7 @@ func (s *Server) AddUser(ctx context.Context, r admin.UserRequest) (admin.User, 
 	if err != nil {
 		return admin.User{}, err
 	}
-	secret, err := r.Secret()
+	secret, err := s.allowedSecret(ctx, addr, r)
 	if err != nil {
 		return admin.User{}, err
 	}
@@ -54,7 +54,7 @@ func (s *Server) UpdateUser(ctx context.Context, r admin.UserRequest) (admin.Use
 		return admin.User{}, err
 	}
 	if r.Password != nil || r.Hash != nil {
-		secret, err := r.Secret()
+		secret, err := s.allowedSecret(ctx, addr, r)
 		if err != nil {
 			return admin.User{}, err
 		}

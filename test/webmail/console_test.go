@@ -36,7 +36,8 @@ func TestConsoleOtherPages(t *testing.T) {
 	c.visit("/domains")
 	c.click("Add domain", "name", "example.com")
 	c.visit("/accounts/new")
-	c.click("Create account", "address", maya, "password", "secret", "quota", "1.5 GiB")
+	c.click("Create account", "address", maya, "quota", "1.5 GiB")
+	c.useTestPassword(maya)
 	c.traceMessage()
 	c.restoreFromBackup()
 	c.visitOtherPages()
@@ -75,10 +76,13 @@ func (c *adminConsole) addDomainAndFixDNS() {
 func (c *adminConsole) createUser() {
 	c.visit("/accounts")
 	c.click("New account")
-	c.click("Create account", "address", maya, "name", "Maya Lindqvist", "password", "secret", "quota", "5")
+	c.click("Create account", "address", maya, "name", "Maya Lindqvist", "quota", "5")
 	c.shows("Enter the quota with a unit")
+	c.click("Create account", "password", "lindqvist", "quota", "5 GiB") // the other fields were kept
+	c.shows("The password is too similar")
 	c.look("account new")
-	c.click("Create account", "password", "secret", "quota", "5 GiB") // the other fields were kept
+	c.click("Create account", "password", "a green tandem")
+	c.useTestPassword(maya)
 	c.shows(maya+" was created", "of 5 GiB")
 	c.look("account")
 	if u := nodetest.MustRun(c.t, c.front, ops.UserShow, admin.Name{Name: maya}); u.Quota != 5<<30 || u.Info["name"] != "Maya Lindqvist" {
@@ -86,7 +90,13 @@ func (c *adminConsole) createUser() {
 	}
 }
 
+// useTestPassword sets the password that the harness logs in with, which the console would reject.
+func (c *adminConsole) useTestPassword(address string) {
+	nodetest.MustRun(c.t, c.front, ops.UserSet, admin.UserRequest{Address: address, Password: new("secret")})
+}
+
 func (c *adminConsole) traceMessage() {
+	nodetest.MustRun(c.t, c.Nodes()[2], ops.ClusterSet, admin.Settings{TraceSubjects: new(true)})
 	c.WaitFor("another node accepts mail for the new account", func() bool { return c.Nodes()[2].Send(maya, "Welcome") == nil })
 	c.await("/trace?q="+maya, "mx3.example.org")
 	c.visit("/trace")

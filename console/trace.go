@@ -24,6 +24,7 @@ const (
 // A tracedMessage holds the events of one message, from all nodes, oldest first.
 type tracedMessage struct {
 	ID, MessageID, From, To string
+	Subject                 string
 	Size                    int64
 	Events                  []traceEvent
 }
@@ -101,6 +102,7 @@ func groupTrace(entries []admin.Traced, nodeNames map[string]string) (list []*tr
 			byID[id], list = m, append(list, m)
 		}
 		m.MessageID, m.From, m.Size = cmp.Or(m.MessageID, e.MessageID), cmp.Or(m.From, e.From), max(m.Size, e.Size)
+		m.Subject = cmp.Or(m.Subject, e.Subject)
 		if e.Event == "transaction" { // it has the envelope, but is logged after the forwards that it causes
 			m.To = cmp.Or(recipientList(e), m.To)
 		} else {

@@ -17,7 +17,7 @@ import (
 
 type traceCmd struct {
 	dataFlags
-	Name  string  `arg:"" name:"address-or-id" optional:"" help:"What to search for: a sender address, a recipient address, a Message-ID, or the delivery ID from the server's 250 reply (default: all mail)."`
+	Name  string  `arg:"" name:"address-or-id" optional:"" help:"What to search for: the address or domain of a sender or recipient, a Message-ID, or the delivery ID from the server's 250 reply (default: all mail)."`
 	Since timeArg `help:"Show only events since this time: an age such as 2h, or a time such as 2026-01-31T15:04." placeholder:"WHEN"`
 	Until timeArg `help:"Show only events before this time." placeholder:"WHEN"`
 	Limit int     `help:"Show at most this many events (the most recent)." default:"1000"`
@@ -36,13 +36,13 @@ func (c *traceCmd) Run(ctx context.Context, io stdio) error {
 		return io.json(a)
 	}
 	if len(a.Entries) > 0 {
-		if err := io.table("time node from to outcome size id reason", traceRows(a.Story())); err != nil {
+		if err := io.table(traceTable(a.Story())); err != nil {
 			return err
 		}
 	} else {
 		fmt.Fprintln(io.out, "no matching entries")
-		if c.Name != "" && !strings.ContainsAny(c.Name, "@-") {
-			fmt.Fprintf(io.err, "%s is not a complete address, Message-ID or ID: see covey help trace\n", c.Name)
+		if c.Name != "" && !strings.ContainsAny(c.Name, "@-.") {
+			fmt.Fprintf(io.err, "%s is not a complete address, domain, Message-ID or ID: see covey help trace\n", c.Name)
 		}
 	}
 	if slices.ContainsFunc(a.Entries, hasQueuedRecipient) {
@@ -61,6 +61,21 @@ func (c *traceCmd) Run(ctx context.Context, io stdio) error {
 
 func hasQueuedRecipient(e admin.Traced) bool {
 	return slices.ContainsFunc(e.To, func(r admin.TracedRecipient) bool { return r.Outcome == "queued" })
+}
+
+// traceTable adds the Message-ID to each row, and the subject if any entry has one.
+func traceTable(list []admin.Traced) (heading string, rows [][]string) {
+	heading, rows = "time node from to outcome size id reason message-id", traceRows(list)
+	subjects := slices.ContainsFunc(list, func(e admin.Traced) bool { return e.Subject != "" })
+	if subjects {
+		heading += " subject"
+	}
+	for i, e := range list {
+		if rows[i] = append(rows[i], e.MessageID); subjects {
+			rows[i] = append(rows[i], e.Subject)
+		}
+	}
+	return heading, rows
 }
 
 func traceRows(list []admin.Traced) [][]string {

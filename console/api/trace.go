@@ -24,6 +24,7 @@ type traceEvent struct {
 	TransactionID string           `json:"transaction_id,omitempty"`
 	DeliveryID    string           `json:"delivery_id,omitempty"`
 	MessageID     string           `json:"message_id,omitempty"`
+	Subject       string           `json:"subject,omitempty" doc:"Only while the setting trace_subjects is on."`
 	Listener      string           `json:"listener,omitempty"`
 	Remote        string           `json:"remote,omitempty"`
 	From          string           `json:"from"`
@@ -51,7 +52,7 @@ var outcomes = map[string]string{"put off": "deferred", "refused": "rejected"}
 
 func eventOf(e admin.Traced) traceEvent {
 	return traceEvent{
-		Time: e.Time, Event: e.Event, Node: e.Node, TransactionID: e.Transaction, DeliveryID: e.Delivery, MessageID: e.MessageID,
+		Time: e.Time, Event: e.Event, Node: e.Node, TransactionID: e.Transaction, DeliveryID: e.Delivery, MessageID: e.MessageID, Subject: e.Subject,
 		Listener: e.Listener, Remote: e.Remote, From: e.From, User: e.User, Via: e.Via, Bytes: e.Size, Code: e.Code, Outcome: cmp.Or(outcomes[e.Outcome], e.Outcome),
 		Reason: e.Reason, SpamVerdict: e.Verdict, Attempt: e.Try, NextAttemptAt: valueOf(e.Until), Reply: e.Reply, TLS: e.TLS,
 		To: convert(e.To, func(r admin.TracedRecipient) traceRecipient {
@@ -61,7 +62,7 @@ func eventOf(e admin.Traced) traceEvent {
 }
 
 type listTraceInput struct {
-	Query string    `query:"query" maxLength:"1000" doc:"An address, a Message-ID, a transaction ID or a delivery ID. The default is all mail."`
+	Query string    `query:"query" maxLength:"1000" doc:"An address, a domain, a Message-ID, a transaction ID or a delivery ID. The default is all mail."`
 	Event string    `query:"event" maxLength:"100" doc:"Only events of this kind. For the reasons of spam verdicts, use: spam decision."`
 	Since time.Time `query:"since" doc:"At or after this time."`
 	Until time.Time `query:"until" doc:"Before this time."`

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -22,6 +23,9 @@ func ownTrace(ctx context.Context, d *scope, r admin.TraceRequest, op Operation[
 	all, err := op(ctx, r)
 	kept := []admin.Traced{}
 	for _, e := range all.Entries {
+		if e.Subject != "" && d.involvesAdmin(ctx, e) {
+			e.Subject = ""
+		}
 		had, sent := len(e.To), d.ownedAt(cmp.Or(e.Via, e.From), e.Time)
 		e.To = slices.DeleteFunc(e.To, func(to admin.TracedRecipient) bool {
 			if d.ownsAddress(to.Address) {
@@ -40,6 +44,21 @@ func ownTrace(ctx context.Context, d *scope, r admin.TraceRequest, op Operation[
 	all.Entries = kept
 	hideNodes(all.Silent)
 	return all, err
+}
+
+// involvesAdmin reports whether a traced message is from an account that has a role, or is delivered to
+// one now. A domain admin cannot read such an account's mail, and a subject may hold a login code.
+func (d *scope) involvesAdmin(ctx context.Context, e admin.Traced) bool {
+	dir := d.s.cfg.Directory
+	reachesAdmin := func(name string) bool {
+		addr, err := covey.ParseAddress(name)
+		if err != nil || !dir.Local(addr.Domain) {
+			return false
+		}
+		accounts, err := dir.Resolve(ctx, addr)
+		return err != nil && !errors.Is(err, covey.NotFound) || slices.ContainsFunc(accounts, func(a directory.Account) bool { return dir.IsAdmin(a.ID) })
+	}
+	return reachesAdmin(e.User) || reachesAdmin(e.From) || slices.ContainsFunc(e.To, func(to admin.TracedRecipient) bool { return reachesAdmin(to.Address) })
 }
 
 // ownLocalQueue lists the deliveries that wait for the scope's accounts.

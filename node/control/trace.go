@@ -36,6 +36,12 @@ func (s *Server) Trace(ctx context.Context, r admin.TraceRequest) (admin.TraceAn
 	if len(r.Domains) == 0 || maillog.InDomains(strings.Trim(r.Name, "<> "), r.Domains) {
 		q.Also = s.aliasNames(r.Name)
 	}
+	if domain := tracedDomain(r.Name); domain != "" {
+		if s.cfg.Directory.Level() < directory.LevelPeople { // an older node would report no mail
+			return admin.TraceAnswer{}, covey.Errorf(covey.Unavailable, "%w", covey.Bound("cannot trace a whole domain: some nodes run an older version of Covey; upgrade them first"))
+		}
+		q.Also = s.domainNames(domain, r.Domains)
+	}
 	result := s.searchLogs(ctx, q)
 	if q.Deliveries = result.acceptedDeliveries(); r.Name != "" && len(q.Deliveries) > 0 {
 		later := s.searchLogs(ctx, q)
@@ -54,6 +60,27 @@ func (s *Server) Trace(ctx context.Context, r admin.TraceRequest) (admin.TraceAn
 		result.Entries, result.More = result.Entries[excess:], true
 	}
 	return result.TraceAnswer, nil
+}
+
+// tracedDomain returns the domain that a name such as example.org or @example.org stands for, or "".
+func tracedDomain(name string) string {
+	name, marked := strings.CutPrefix(strings.TrimSpace(name), "@")
+	if domain, err := covey.ParseDomain(name); err == nil && (marked || strings.Contains(domain, ".")) {
+		return domain
+	}
+	return ""
+}
+
+// domainNames returns a domain and its domain aliases in the form of maillog.Query.Also. A caller who is
+// limited to other domains must not learn the aliases.
+func (s *Server) domainNames(domain string, visible []string) []string {
+	names := []string{"@" + domain}
+	if len(visible) == 0 || maillog.InDomains(names[0], visible) {
+		for _, alias := range s.cfg.Directory.DomainAliases(domain) {
+			names = append(names, "@"+alias)
+		}
+	}
+	return names
 }
 
 // isFilterEvent reports whether an event says what a recipient's script or filters did.
@@ -141,7 +168,9 @@ func dropOtherRecipients(later, first []admin.Traced, names []string) []admin.Tr
 	}
 	others := make(map[string]bool) // deliveries that have one of the names as a recipient
 	for _, e := range first {
-		if slices.ContainsFunc(e.To, func(r admin.TracedRecipient) bool { return slices.Contains(names, maillog.Fold(r.Address)) }) {
+		if slices.ContainsFunc(e.To, func(r admin.TracedRecipient) bool {
+			return slices.Contains(names, maillog.Fold(r.Address)) || slices.Contains(names, maillog.Fold("@"+domainOf(r.Address)))
+		}) {
 			others[e.Delivery] = true
 		}
 	}
@@ -156,7 +185,7 @@ func describeEntry(id covey.NodeID, e *maillog.Entry) admin.Traced {
 		to[i] = admin.TracedRecipient(r)
 	}
 	t := admin.Traced{
-		Time: e.Time, Node: id.String(), Event: e.Event, Transaction: e.Transaction, Delivery: e.Delivery, MessageID: e.MessageID,
+		Time: e.Time, Node: id.String(), Event: e.Event, Transaction: e.Transaction, Delivery: e.Delivery, MessageID: e.MessageID, Subject: e.Subject,
 		Listener: e.Listener, Remote: e.Remote, From: e.From, User: e.User, Via: e.Via, TLS: e.TLS, To: to, Recipients: e.Named, Size: e.Size, Code: e.Code,
 		Queued: e.Queued, Resent: e.Resent, Reason: cmp.Or(e.Reason, e.Reply), Outcome: cmp.Or(e.Outcome, e.Action), Try: e.Try, Reply: e.Said, About: e.About, Verdict: e.Verdict,
 	}
@@ -184,6 +213,11 @@ func (s *Server) searchLogs(ctx context.Context, q maillog.Query) *traceResult {
 			hideInternalErrors(replies[id].Entries)
 		}
 		all.add(id, replies[id])
+	}
+	if !s.cfg.Directory.TraceSubjects() { // the log has those from when it was on
+		for i := range all.Entries {
+			all.Entries[i].Subject = ""
+		}
 	}
 	return all
 }

@@ -130,6 +130,8 @@ func (v securityHandler) changeSharing() error {
 func (v securityHandler) share(page *sharingPage) (problem string, err error) {
 	delegate, err := covey.ParseAddress(page.Form.Address)
 	switch {
+	case err != nil && strings.Count(page.Form.Address, "@") > 1:
+		return "Enter one address at a time.", nil
 	case err != nil:
 		return "Enter the full email address of an account.", nil
 	case delegate.Key() == v.account.Address.Key():

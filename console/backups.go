@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -14,6 +15,7 @@ type backupsPage struct {
 	backupList
 	Hidden    int     // older runs that are not listed
 	Intervals []int64 // the choices for the schedule, in seconds
+	Retention []retentionField
 }
 
 func (v *request) showBackups() (err error) {
@@ -24,11 +26,23 @@ func (v *request) showBackups() (err error) {
 	if page.Setting != nil {
 		const hour = int64(time.Hour / time.Second)
 		page.Intervals = slices.Compact(slices.Sorted(slices.Values([]int64{hour / 4, hour, 6 * hour, 12 * hour, 24 * hour, page.Setting.Every})))
+		keep, err := backup.ParseRetention(page.Setting.Keep)
+		if err != nil {
+			return err
+		}
+		page.Retention = retentionFields(keep)
 		page.backupList = v.listBackups()
 		page.Hidden = max(0, len(page.Runs)-pageSize)
 		page.Runs = page.Runs[:len(page.Runs)-page.Hidden]
 	}
 	return v.show("backups", "Backups", page)
+}
+
+func (v *request) startBackup() error {
+	if _, err := call(v, ops.BackupStart, admin.Empty{}); err != nil {
+		return err
+	}
+	return v.done("/backups", "The backup was requested. It runs in the background.")
 }
 
 func (v *request) setBackupState() error {
@@ -66,14 +80,25 @@ func (v *request) setBackupSchedule() error {
 	if err != nil || status.Setting == nil {
 		return errNoAction
 	}
-	keep := v.field("keep")
-	if keep != status.Setting.Keep && !v.confirmed() {
+	old, err := backup.ParseRetention(status.Setting.Keep)
+	if err != nil {
+		return err
+	}
+	keep, err := v.retention()
+	if err != nil {
+		return err
+	}
+	if (keep.All < old.All || keep.Daily < old.Daily || keep.Weekly < old.Weekly) && !v.confirmed() {
 		return v.confirm(confirmation{Title: "Change how long backups are kept?", Button: "Change retention", Cancel: "/backups", Effects: []string{
-			"The retention changes from " + status.Setting.Keep + " to " + keep + ".",
+			"Until now, Covey has kept " + old.Describe() + ".", "From now on, it will keep " + keep.Describe() + ".",
 			"Existing backups that the new retention does not cover will be deleted permanently after a later run.",
 		}})
 	}
-	if _, err := call(v, ops.BackupSet, admin.BackupRequest{Every: &every, Keep: &keep}); err != nil {
+	req := admin.BackupRequest{Every: &every}
+	if keep != old { // another spelling of the same retention would cancel a running backup
+		req.Keep = new(keep.String())
+	}
+	if _, err := call(v, ops.BackupSet, req); err != nil {
 		return err
 	}
 	return v.done("/backups", "The schedule was saved.")

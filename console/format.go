@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/audittext"
 	"github.com/covey-mail/covey/internal/bytesize"
 	"github.com/covey-mail/covey/node/control"
 )
@@ -17,7 +18,7 @@ func templateFuncs(now func() time.Time) template.FuncMap {
 	return template.FuncMap{
 		"link": link, "join": strings.Join, "size": formatSize, "sentence": sentence, "runs": textRuns,
 		"role": roleLabel, "capitalize": capitalize, "isTrue": isTrue, "summarize": summarize, "protocol": protocolLabel,
-		"auditValue": auditValue, "problem": problemText, "splitAfter": strings.SplitAfter,
+		"auditSentence": audittext.Sentence, "problem": problemText, "splitAfter": strings.SplitAfter,
 		"duration": func(seconds int64) string { return formatDuration(time.Duration(seconds) * time.Second) },
 		"warnAt":   func(quota int64) int64 { return quota / 10 * 9 },
 		"number":   func(n any) string { return formatNumber(toInt(n)) },

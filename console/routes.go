@@ -147,6 +147,7 @@ func routes() []route {
 		post("/accounts/spam/unexempt", admin.JunkUnexempt, r.removeException, r.showAccountSpam),
 
 		get("/backups", admin.BackupShow, r.showBackups),
+		post("/backups/start", admin.BackupStart, r.startBackup, r.showBackups),
 		post("/backups/state", admin.BackupSet, r.setBackupState, r.showBackups),
 		post("/backups/schedule", admin.BackupSet, r.setBackupSchedule, r.showBackups),
 

@@ -22,22 +22,6 @@ func (v *request) showAudit() error {
 	return v.show("audit", "Audit log", listPage[admin.AuditEntry]{v.pager("/audit", next), page.Entries})
 }
 
-// auditValue formats a field of a logged request. Sizes are logged in bytes.
-func auditValue(name, value string) string {
-	n, err := strconv.ParseInt(value, 10, 64)
-	switch {
-	case err != nil || name != "rate" && name != "quota":
-		return value
-	case n < 0:
-		return "default"
-	case n == 0:
-		return "unlimited"
-	case name == "rate":
-		return formatSize(n) + " per second"
-	}
-	return formatSize(n)
-}
-
 type tokensPage struct {
 	Tokens  []admin.Token
 	Created *admin.NewToken // set only in the response that creates it

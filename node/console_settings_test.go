@@ -57,7 +57,7 @@ func TestConsoleSettings(t *testing.T) {
 		t.Errorf("%d fields show a problem, want 3", got)
 	}
 	save("keep_deleted", "off").expect(403, "only on a node")
-	u.get("/audit").expect(200, "keep_deleted: 0")
+	u.get("/audit").expect(200, "Tried to change the cluster settings (keep deleted mail: off).")
 	save("authserv_id", `"><b>`, "user_forwarding", "off").expect(422, "Invalid authserv-id", `value="&#34;&gt;&lt;b&gt;"`, "!<b>")
 	save("replicas", "1", "quota", "1.5 GiB").expect(200, "Replicas: from 3 to 1", "loses mail")
 	if s := current(); *s.Replicas != 3 || !*s.UserForwarding || *s.KeepDeleted == 0 {
@@ -85,7 +85,7 @@ func TestConsoleAccountOptions(t *testing.T) {
 	u.get(page).expect(200, "Turn on “Migrating”")
 	u.post(option, "option", "migrating", "value", "on", "confirmed", "yes").expect(200, "Turn off “Migrating”")
 	u.post(option, "option", "no_filters", "value", "on", "confirmed", "yes").expect(200, "Changes saved")
-	u.get("/audit").expect(200, "noFilters")
+	u.get("/audit").expect(200, "Turned off the filters of")
 	u.post(option, "option", "password", "value", "x", "confirmed", "yes").expect(400)
 
 	call(t, n, ops.RoleSet, admin.RoleRequest{Address: "bob@example.org", Role: admin.DomainAdmin, Domains: []string{"example.org"}})

@@ -38,7 +38,7 @@ var operatorOperations = []string{
 	admin.ClusterSwitch, admin.ClusterPair, admin.SwitchStatus,
 	admin.CompactStart, admin.CompactStop, admin.CompactStatus,
 	admin.RoleSet, admin.RoleRemove, admin.RoleList, admin.TokenCreate, admin.TokenList, admin.TokenRevoke,
-	admin.BackupShow, admin.BackupBegin, admin.BackupClusters, admin.BackupSet, admin.BackupKeys, admin.BackupReport, admin.BackupRuns, admin.BackupRestore,
+	admin.BackupShow, admin.BackupBegin, admin.BackupClusters, admin.BackupSet, admin.BackupStart, admin.BackupKeys, admin.BackupReport, admin.BackupRuns, admin.BackupRestore,
 	admin.UserLink, admin.OIDCShow, admin.OIDCSet, admin.OIDCRemove, admin.RebalancePlan, admin.RebalanceStatus, admin.RebalanceStart, admin.RebalanceStop,
 }
 

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/covey-mail/covey/internal/audittext"
 	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -52,18 +51,7 @@ func (c *auditCmd) Run(ctx context.Context, io stdio) error {
 	}
 	rows := make([][]string, len(list))
 	for i, e := range list {
-		rows[i] = []string{e.Time.Local().Format(time.RFC3339), e.Who, e.Via, cmp.Or(e.Remote, e.Node), e.Operation, cmp.Or(e.Target, "-"), e.Outcome, auditDetails(e)}
+		rows[i] = []string{e.Time.Local().Format(time.RFC3339), e.Who, e.Via, cmp.Or(e.Remote, e.Node), e.Operation, cmp.Or(e.Target, "-"), e.Outcome, audittext.Sentence(e)}
 	}
 	return io.table("time who via from operation target outcome details", rows)
-}
-
-// auditDetails lists the fields of the request other than its target.
-func auditDetails(e admin.AuditEntry) string {
-	var fields []string
-	for _, name := range slices.Sorted(maps.Keys(e.Request)) {
-		if value := e.Request[name]; value != e.Target {
-			fields = append(fields, name+"="+value)
-		}
-	}
-	return strings.Join(fields, " ")
 }

@@ -18,6 +18,7 @@ import (
 
 type backupCmd struct {
 	Run    backupRunCmd    `cmd:"" help:"Back up the whole cluster now."`
+	Start  backupStartCmd  `cmd:"" help:"Have the cluster make its next automatic backup now, in the background."`
 	Set    backupSetCmd    `cmd:"" help:"Show or change the destination, schedule and retention of automatic backups."`
 	Key    backupKeyCmd    `cmd:"" help:"Print the backup's key, so that you can keep a copy of it."`
 	List   backupListCmd   `cmd:"" help:"List the completed backup runs."`

@@ -207,6 +207,8 @@ func backupText(b *admin.BackupStatus) string {
 		text.WriteString("backups are not scheduled: see `covey help backup set`")
 	case b.RunningOn != "":
 		text.WriteString("a scheduled backup is running on " + b.RunningOn)
+	case b.Requested != nil:
+		text.WriteString("a backup was requested and has not completed yet")
 	default:
 		text.WriteString("next backup: due at " + b.Next.Local().Format(time.DateTime))
 	}

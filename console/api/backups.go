@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"github.com/covey-mail/covey/internal/ops"
@@ -10,6 +11,7 @@ import (
 
 func (s *Server) addBackups() {
 	handle(s, route{pattern: "GET /backups", id: "list_backups", summary: "List backups, newest first", needs: admin.BackupRuns}, s.listBackups)
+	handle(s, route{pattern: "POST /backups", id: "start_backup", summary: "Back up now, in the background", needs: admin.BackupStart, status: http.StatusAccepted}, s.startBackup)
 	handle(s, route{pattern: "GET /backups/schedule", id: "get_backup_schedule", summary: "Show the backup schedule and its latest results", needs: admin.BackupShow}, s.getSchedule)
 	handle(s, route{pattern: "PATCH /backups/schedule", id: "update_backup_schedule", summary: "Change, pause or resume the backup schedule", needs: admin.BackupSet}, s.updateSchedule)
 	handle(s, route{pattern: "POST /backups/{id}/restore", id: "restore_mail", summary: "Add to an account the mail that it had in a backup and no longer has", needs: admin.BackupRestore, long: true}, s.restoreMail)
@@ -45,6 +47,7 @@ type backupSchedule struct {
 	Keep            string         `json:"keep,omitempty" doc:"The retention rules."`
 	NextAt          time.Time      `json:"next_at,omitzero"`
 	RunningOn       string         `json:"running_on,omitempty" doc:"The host name of the node that is making a backup."`
+	RequestedAt     time.Time      `json:"requested_at,omitzero" doc:"When a backup was requested that has not completed yet."`
 	Missed          int64          `json:"missed" doc:"Scheduled backups that were missed since the last one that completed."`
 	LastSuccess     *backupOutcome `json:"last_success,omitempty"`
 	LastFailure     *backupOutcome `json:"last_failure,omitempty"`
@@ -72,7 +75,7 @@ func outcomeOf(o *admin.BackupOutcome) *backupOutcome {
 func scheduleOf(b admin.BackupStatus) backupSchedule {
 	setting, verified := valueOf(b.Setting), valueOf(b.Verification)
 	return backupSchedule{
-		VerifiedAt: verified.Finished, DamagedFiles: verified.Damaged,
+		VerifiedAt: verified.Finished, DamagedFiles: verified.Damaged, RequestedAt: valueOf(b.Requested),
 		State: b.State, Destination: setting.Destination, IntervalSeconds: setting.Every, OffsetSeconds: setting.At, Keep: setting.Keep, NextAt: valueOf(b.Next),
 		RunningOn: b.RunningOn, Missed: b.Missed, LastSuccess: outcomeOf(b.LastGood), LastFailure: outcomeOf(b.LastFailure), Problems: orEmpty(b.Problems),
 	}
@@ -80,6 +83,11 @@ func scheduleOf(b admin.BackupStatus) backupSchedule {
 
 func (s *Server) getSchedule(ctx context.Context, _ *noInput) (*response[backupSchedule], error) {
 	b, err := call(ctx, s, ops.BackupShow, admin.Empty{})
+	return respond(scheduleOf(b), err)
+}
+
+func (s *Server) startBackup(ctx context.Context, _ *noInput) (*response[backupSchedule], error) {
+	b, err := call(ctx, s, ops.BackupStart, admin.Empty{})
 	return respond(scheduleOf(b), err)
 }
 

@@ -148,6 +148,7 @@ const (
 	BackupRuns     Op[admin.Empty, []admin.BackupRun]                   = admin.BackupRuns
 	BackupRestore  Op[admin.BackupRestoreRequest, admin.BackupRestored] = admin.BackupRestore
 	BackupSet      Op[admin.BackupRequest, admin.BackupStatus]          = admin.BackupSet
+	BackupStart    Op[admin.Empty, admin.BackupStatus]                  = admin.BackupStart
 	BackupKeys     Op[admin.Empty, admin.BackupSecrets]                 = admin.BackupKeys
 	BackupReport   Op[admin.BackupOutcome, admin.Done]                  = admin.BackupReport
 )

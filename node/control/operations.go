@@ -103,6 +103,7 @@ func (s *Server) addOperations() {
 	add(s, ops.BackupRuns, readsCluster, s.BackupRuns, nil)
 	add(s, ops.BackupRestore, changesOther, s.RestoreMail, nil)
 	add(s, ops.BackupSet, changesDirectory, b.Set, nil)
+	add(s, ops.BackupStart, changesDirectory, func(ctx context.Context, _ admin.Empty) (admin.BackupStatus, error) { return b.Request(ctx) }, nil)
 	add(s, ops.BackupKeys, changesOther, func(context.Context, admin.Empty) (admin.BackupSecrets, error) { return b.Secrets() }, nil)
 	add(s, ops.BackupReport, changesDirectory, noResult(b.Report), nil)
 }

@@ -1,6 +1,7 @@
 package display
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -33,6 +34,11 @@ type quoteFinder struct {
 	around  int    // offset of a div whose first content is the quote, or -1
 	ended   int    // end tags seen since the quote ended
 	atStart bool   // no text of the quote has been read yet
+
+	level      int  // open blockquote elements
+	startLevel int  // the level outside the quote
+	answerable bool // the quote is Gmail's div and a blockquote in it has ended, so an answer may follow inside the div
+	gmail      bool // the quote is Gmail's div
 }
 
 // findQuote returns the offset of the quote to collapse in an HTML text, or -1.
@@ -62,11 +68,17 @@ func findQuote(text string) int {
 
 func (q *quoteFinder) end() {
 	q.empty = -1
-	if q.closed {
-		q.ended++
-		return
+	b, _ := q.TagName()
+	name := string(b)
+	if name == "blockquote" {
+		q.level, q.answerable = max(q.level-1, 0), q.gmail
 	}
-	if name, _ := q.TagName(); q.element != "" && string(name) == q.element {
+	switch {
+	case q.closed:
+		q.ended++
+	case q.start >= 0 && q.level < q.startLevel: // a quote cannot outlast the blockquote that it is in
+		q.closed, q.ended = true, 0
+	case q.element != "" && name == q.element:
 		q.depth--
 		q.closed, q.ended = q.depth == 0, 0
 	}
@@ -80,10 +92,25 @@ func (q *quoteFinder) text(s string) {
 	switch {
 	case q.start < 0:
 		q.sawText = q.sawText || q.intro < 0
-	case q.closed, q.atStart && strings.HasPrefix(s, "---------- "): // Gmail's marker for a forward, in any language
+	case q.outside(), q.atStart && strings.HasPrefix(s, "---------- "): // Gmail's marker for a forward, in any language
 		q.reset()
 	}
 	q.atStart = false
+}
+
+// outside reports whether content at this point was written by the message's author.
+func (q *quoteFinder) outside() bool { return q.closed || q.answerable && q.level == q.startLevel }
+
+// isEmbeddedImage reports whether the current img tag shows a part of the message. Unlike a remote
+// image, which is often a tracking pixel, that can be an answer.
+func (q *quoteFinder) isEmbeddedImage(more bool) bool {
+	for more {
+		var key, value []byte
+		if key, value, more = q.TagAttr(); string(key) == "src" {
+			return bytes.HasPrefix(value, []byte("cid:")) || bytes.HasPrefix(value, []byte("data:"))
+		}
+	}
+	return false
 }
 
 // reset discards the candidate quote and treats it as ordinary text.
@@ -98,9 +125,14 @@ func (q *quoteFinder) tag() {
 		q.skip(name)
 		return
 	}
+	if name == "blockquote" {
+		defer func() { q.level++ }()
+	}
 	if q.start >= 0 {
 		if name == q.element {
 			q.nestedStart(name)
+		} else if name == "img" && q.outside() && q.isEmbeddedImage(more) {
+			q.reset()
 		}
 		return
 	}
@@ -169,7 +201,8 @@ func (q *quoteFinder) checkQuoteStart(name, attributes string, outer int) {
 		q.element, q.intro = "", -1 // no new text precedes the quote, so keep it visible
 		return
 	}
-	q.atStart = true
+	q.atStart, q.startLevel = true, q.level
+	q.gmail, q.answerable = name == "div" && has("gmail_quote"), false
 	if q.start = q.from; q.intro >= 0 {
 		q.start = q.intro
 	}

@@ -227,6 +227,12 @@ func TestFindQuote(t *testing.T) {
 		{"Zoho", `<div>Yes.</div><div class="zmail_extra_hr" style="border-top:1px"><br></div>|<div class="zmail_extra"><div>---- Ann wrote ----</div><blockquote>Really?</blockquote></div>`},
 		{"Outlook on the web", `<div class="elementToProof">Yes.</div>|<div id="appendonsend"></div><hr style="display:inline-block;width:98%" tabindex="-1"><div id="divRplyFwdMsg" dir="ltr"><b>From:</b> Ann</div><div>Really?</div>`},
 		{"Outlook", `<div class=WordSection1><p class=MsoNormal>Yes.</p>|<div><div style='border:none;border-top:solid #E1E1E1 1.0pt;padding:3.0pt 0cm 0cm 0cm'><p><b>From:</b> Ann</p></div></div><p>Really?</p></div>`},
+		{"Gmail, answers between", `<div>Hello.</div><div class="gmail_quote"><div class="gmail_attr">Ann wrote:</div><blockquote class="gmail_quote">One?<blockquote>Old</blockquote>more</blockquote>` +
+			`<div>Yes.</div>|<blockquote class="gmail_quote">Two?</blockquote></div>`},
+		{"Gmail, a quote in the quote", `Yes.|<div class="gmail_quote">Ann wrote:<blockquote class="gmail_quote">One?<blockquote>Old</blockquote>more</blockquote></div>`},
+		{"an image as the answer", `Hello.<blockquote type="cite">One?</blockquote><img src="cid:1@x">|<blockquote type="cite">Two?</blockquote>`},
+		{"a tracking pixel", `Yes.|<blockquote type="cite">Really?</blockquote><img src="https://a.example/p">`},
+		{"an answer after a quote of Outlook", `Hello.<blockquote>One?<div style="border-top:solid #E1E1E1 1.0pt">From: Ann</div>Old</blockquote>Yes.`},
 		{"nothing of one's own", `<div class="gmail_quote"><blockquote class="gmail_quote">Really?</blockquote></div>`},
 		{"no quote", `<blockquote>To be or not to be</blockquote>`},
 	} {

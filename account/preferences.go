@@ -35,6 +35,7 @@ type Preferences struct {
 	Conversations bool   `json:"conversations"` // group messages into conversations
 	Pane          bool   `json:"pane"`          // show messages next to the list on wide screens
 	Dark          bool   `json:"dark"`          // give HTML mail a dark background in dark mode
+	Plain         bool   `json:"plain"`         // start new messages in the plain text editor
 	Undo          int    `json:"undo"`          // undo-send period in seconds; 0 turns it off
 }
 

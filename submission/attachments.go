@@ -111,9 +111,9 @@ func (s *Session) attachmentSource(ctx context.Context, drafts string, d *Draft,
 	return o, err
 }
 
-// inlineImages finds images by Content-ID in d.Image, the latest stored version of d, the message being
-// replied to or forwarded, or the draft that d was forked from. Missing images are skipped so that the
-// text can still be saved. On success the caller must call release after reading the images.
+// inlineImages finds images by Content-ID in d.Image, the user's signatures, the latest stored version of
+// d, the message being replied to or forwarded, or the draft that d was forked from. Missing images are
+// skipped so that the text can still be saved. On success the caller must call release after reading the images.
 func (s *Session) inlineImages(ctx context.Context, ids []string, drafts string, d *Draft, previous []storedDraft) (list []File, release func(), err error) {
 	var sources []*storedMessage
 	release = func() {
@@ -125,7 +125,11 @@ func (s *Session) inlineImages(ctx context.Context, ids []string, drafts string,
 		list = append(list, *d.Image)
 		ids = slices.DeleteFunc(ids, func(id string) bool { return id == d.Image.ContentID })
 	}
-	if len(ids) == 0 {
+	logos, ids, err := s.logos(ctx, ids) // first, so that a quoted message cannot replace the user's logo
+	if err != nil {
+		return nil, nil, err
+	}
+	if list = append(list, logos...); len(ids) == 0 {
 		return list, release, nil
 	}
 	add := func(o *storedMessage, err error) error {

@@ -17,8 +17,8 @@ type Edit struct {
 	Draft
 	Files []Attachment // all attachments; the editor puts the names of those to keep in Draft.Keep
 
-	// PlainByDefault is true if the HTML has no formatting, so the editor should start in plain
-	// text.
+	// PlainByDefault is true if the HTML has no formatting, so the plain text editor need not
+	// keep it.
 	PlainByDefault bool
 
 	// Warning reports a problem that does not prevent editing: ErrForwardedAsAttachment, or the

@@ -118,7 +118,7 @@ func (f *Fields) Sanitize() {
 	}
 	f.Subject, f.Text, f.HTML = textclean.LineChars(f.Subject, MaxSubject), textclean.Lines(f.Text), cleanHTML(f.HTML)
 	if f.HTML != "" && !f.TextMode {
-		f.Text = plainText(f.HTML)
+		f.Text = editorText(f.HTML)
 	}
 	f.InReplyTo, f.References = cleanIDs(f.InReplyTo), cleanIDs(f.References)
 	f.Original = textclean.Line(f.Original, 2000)

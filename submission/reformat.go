@@ -8,10 +8,10 @@ import (
 	"github.com/covey-mail/covey/webmail/display"
 )
 
-// A reply, forward or formatted draft can be edited as plain text. That is the default for replies,
-// and the only option without JavaScript. The editor then sends back the original HTML along with
-// the text. Each block whose text is unchanged keeps its formatting, and everything else is sent as
-// typed, so the HTML never contains text that the user has deleted.
+// A reply, forward or formatted draft can be edited as plain text. That is the only option without
+// JavaScript. The editor then sends back the original HTML along with the text. Each block whose
+// text is unchanged keeps its formatting, and everything else is sent as typed, so the HTML never
+// contains text that the user has deleted.
 
 // maxBlocks limits how many formatted blocks, largest first, are searched for in the text.
 const maxBlocks = 200
@@ -35,8 +35,11 @@ func findBlocks(text, rich string) (found []Block, missing []string) {
 	haystack := normalLines(text)
 	for i, block := range blocks {
 		at, needle := -1, ""
-		if i < maxBlocks {
-			if plain := plainText(block); plain != "" {
+		for _, convert := range []func(string) string{plainText, editorText} { // the text can come from either editor
+			if at >= 0 || i >= maxBlocks {
+				break
+			}
+			if plain := convert(block); plain != "" {
 				needle = normalLines(plain)
 				at = strings.LastIndex(haystack, needle) // quotes are usually at the end
 			}

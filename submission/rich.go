@@ -118,9 +118,13 @@ func textToHTML(text string) string {
 	return out.String()
 }
 
-// plainText converts sanitized HTML to its plain text alternative.
-func plainText(rich string) string {
-	text := "\n" + display.RichText(rich)
-	text = strings.ReplaceAll(text, "\n--\n", "\n"+compose.SignatureSeparator+"\n") // restore the separator's trailing space, which HTML drops
+// plainText converts sanitized HTML to text for the plain text editor.
+func plainText(rich string) string { return tidyText(display.RichText(rich)) }
+
+// editorText converts sanitized HTML from the formatting editor to its plain text alternative.
+func editorText(rich string) string { return tidyText(display.EditorText(rich)) }
+
+func tidyText(text string) string {
+	text = strings.ReplaceAll("\n"+text, "\n--\n", "\n"+compose.SignatureSeparator+"\n") // restore the separator's trailing space, which HTML drops
 	return strings.TrimRight(text[1:], "\n")
 }

@@ -41,6 +41,31 @@ func TestCleanRich(t *testing.T) {
 	}
 }
 
+func TestTextPartHasTheEditorsLines(t *testing.T) {
+	for rich, want := range map[string]string{
+		"<div>Ann wrote:</div><blockquote>a<blockquote>b</blockquote></blockquote>yes<blockquote>c</blockquote>": "Ann wrote:\n> a\n>> b\nyes\n> c",
+		"a<div><br></div><div><br></div><div><br></div><div>b</div>":                                             "a\n\n\n\nb",
+		"<div>List:</div><ul><li>a</li></ul><div><br></div><div>\u00a0 b</div>":                                  "List:\n- a\n\n  b",
+		"<div>How many?</div><div>&gt;5</div><blockquote>&gt; old</blockquote>":                                  "How many?\n >5\n> > old",
+	} {
+		f := Fields{HTML: rich}
+		if f.Sanitize(); f.Text != want {
+			t.Errorf("%s:\n got %q\nwant %q", rich, f.Text, want)
+		}
+	}
+}
+
+// A draft from the formatting editor can be continued without JavaScript.
+func TestFormattingSurvivesPlainEditor(t *testing.T) {
+	const quote = "<blockquote><b>a</b><blockquote>b</blockquote>c</blockquote>"
+	draft := Fields{HTML: "<div>Hi</div>" + quote}
+	draft.Sanitize()
+	f := Fields{Text: "More\n" + draft.Text}
+	if err := f.SanitizeInput(draft.HTML); err != nil || f.HTML != "<div>More</div><div>Hi</div>"+quote {
+		t.Errorf("got %q, error %v", f.HTML, err)
+	}
+}
+
 // Whatever is sent, a browser finds only elements and attributes that are inert, and cleaning again changes no text.
 func FuzzCleanRich(f *testing.F) {
 	f.Add(`<b><a href="http://x"onclick=1>a</a><table><a href='https://y'><td>b<svg><p><style><img title="</style><img src=x>">`)

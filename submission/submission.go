@@ -70,7 +70,7 @@ func New(ctx context.Context, cfg Config) *Service {
 	return &Service{cfg: cfg, baseCtx: ctx, locks: keylimit.New[draftKey](1, lockTimeout)}
 }
 
-// A Client describes the user behind a request. All fields are required.
+// A Client describes the user behind a request. All fields but Signatures are required.
 type Client struct {
 	Account directory.Account
 	Remote  string // network address, for the mail log
@@ -80,6 +80,9 @@ type Client struct {
 
 	// Identity formats one of the user's addresses with their display name.
 	Identity func(covey.Address) string
+
+	// Signatures returns the HTML of the account's signatures (see CleanSignature), in any order.
+	Signatures func(ctx context.Context) ([]string, error)
 
 	// Reserve reserves memory before a stored message is processed. The encoded parameter is the
 	// stored size of the summary. An error aborts the operation.

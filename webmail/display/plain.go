@@ -26,6 +26,10 @@ func plainText(src io.Reader, o Options) (text string, cut bool, err error) {
 // TextOf converts a short HTML text to plain text in the same way as Plain.
 func TextOf(source string) string {
 	p := textConverter{scanner: newScanner(source)}
+	return p.convert()
+}
+
+func (p *textConverter) convert() string {
 	p.read(func() bool { return false })
 	return strings.TrimRight(p.out.String(), " \n") + "\n"
 }
@@ -39,6 +43,7 @@ type textConverter struct {
 	scanner
 	out     strings.Builder
 	preview bool // include the hidden text that newsletters add for previews; omit URLs
+	editor  bool // see EditorText
 
 	lines     int    // newlines pending before the next text
 	space     bool   // a space is pending
@@ -80,12 +85,16 @@ func (p *textConverter) text(s string) {
 		case p.full():
 			return
 		case p.pre > 0 && r == '\n':
-			p.lines = min(p.lines+1, 3)
+			p.addLine()
 		case unicode.IsSpace(r) && (r != '\u00a0' || p.preview) && p.pre == 0:
 			p.space = true
 		case unicode.IsControl(r) && r != '\t', r == '\ufeff', r == '\u200b', r == '\u00ad':
 		case p.preview && (unicode.Is(unicode.Cf, r) || r == '\u034f'): // invisible characters that newsletters use to pad their preview text
 		default:
+			if p.editor && r == '>' && p.quote == 0 && !p.item && (p.lineStart || p.lines > 0) {
+				p.begin()
+				p.out.WriteByte(' ')
+			}
 			p.begin()
 			if r == '\u00a0' {
 				r = ' '
@@ -130,6 +139,24 @@ func (p *textConverter) breakLines(lines int) {
 	p.space = false
 }
 
+// addLine requests one more newline before the next text, up to a limit.
+func (p *textConverter) addLine() {
+	limit := 3
+	if p.editor {
+		limit = 100
+	}
+	p.lines = min(p.lines+1, limit)
+}
+
+// breakAt requests the newlines for the start or end of an element.
+func (p *textConverter) breakAt(name string) {
+	if p.editor && (name == "blockquote" || name == "ul" || name == "ol") {
+		p.breakLines(1)
+	} else if n := blockBreaks(name); n > 0 {
+		p.breakLines(n)
+	}
+}
+
 // blockBreaks returns the number of newlines around an element, which is 0 for inline elements.
 func blockBreaks(name string) int {
 	switch name {
@@ -169,7 +196,7 @@ func (p *textConverter) start(name string, more bool) {
 	}
 	switch name {
 	case "br":
-		p.lines = min(p.lines+1, 3)
+		p.addLine()
 		p.space = false
 	case "td", "th":
 		p.space = true
@@ -182,9 +209,7 @@ func (p *textConverter) start(name string, more bool) {
 	case "a":
 		p.href, p.link = safeLink(href), p.out.Len()
 	}
-	if n := blockBreaks(name); n > 0 {
-		p.breakLines(n)
-	}
+	p.breakAt(name)
 	switch {
 	case name == "blockquote":
 		p.quote++
@@ -212,9 +237,7 @@ func (p *textConverter) end(name string) {
 	case "a":
 		p.address()
 	}
-	if n := blockBreaks(name); n > 0 {
-		p.breakLines(n)
-	}
+	p.breakAt(name)
 	if name == "blockquote" {
 		p.quote = max(0, p.quote-1)
 	}

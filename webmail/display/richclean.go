@@ -251,6 +251,9 @@ func (w *richWriter) writeTag(tag *richTag) bool {
 
 var attributeEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&#34;", "\x00", "")
 
+// ImageType returns the media type of a PNG, JPEG, GIF or WebP image, or "" for other data.
+func ImageType(data []byte) string { return sniffImageType(data) }
+
 // isImageData reports whether src is a data: URL that holds a PNG, JPEG, GIF or WebP image.
 func isImageData(src string) bool {
 	if len(src) < len("data:") || !strings.EqualFold(src[:len("data:")], "data:") || !isImageDataURL(src) {

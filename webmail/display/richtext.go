@@ -19,12 +19,22 @@ const (
 // that affects the meaning. Each table row is one line with | between its cells, including empty
 // ones. Strikethrough text appears between ~~ marks, superscripts and subscripts follow ^ and _,
 // and list items keep their numbers.
-func RichText(rich string) string {
+func RichText(rich string) string { return TextOf(flatten(rich)) }
+
+// EditorText is like RichText, but has the same lines as the formatting editor: it keeps every empty
+// line, and adds none around quotes and lists. An unquoted line that starts with ">" is indented by
+// a space, so that it is not mistaken for a quote.
+func EditorText(rich string) string {
+	p := textConverter{scanner: newScanner(flatten(rich)), editor: true}
+	return p.convert()
+}
+
+func flatten(rich string) string {
 	f := flattener{scanner: newScanner(rich), isData: dataRows(rich), lists: numbering{lengths: listLengths(rich)}}
 	for {
 		switch f.next() {
 		case html.ErrorToken:
-			return TextOf(f.out.String())
+			return f.out.String()
 		case html.TextToken:
 			f.text(rich[f.from:f.at])
 		case html.StartTagToken:

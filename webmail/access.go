@@ -19,7 +19,7 @@ const (
 )
 
 // delegateRoutes lists the routes that are available in a shared mailbox. Every other route is for
-// the owner only, which includes all that read or change settings or contacts.
+// the owner only, which includes all that read or change the mailbox's settings or contacts.
 var delegateRoutes = map[string]requirement{
 	"GET /":          anyAccess,
 	"GET /search":    anyAccess,
@@ -50,6 +50,9 @@ var delegateRoutes = map[string]requirement{
 	"GET /write":   fullOrSendAs,
 	"GET /picture": fullOrSendAs,
 	"GET /people":  fullOrSendAs,
+
+	"GET /settings/signature":  fullOrSendAs,
+	"POST /settings/signature": fullOrSendAs,
 
 	"POST /send": sendAs,
 

@@ -28,6 +28,9 @@ type composePage struct {
 	Senders      []sender // choices for From, including the current one
 	MaxFileBytes int64    // limit on the total size of attachments
 	Unsaved      bool     // the content has not been stored
+	New          bool     // the user has not edited the message yet
+	Formatting   bool     // scripts turn on the formatting editor, even if there is no HTML
+	Signatures   []string // the distinct formatted signatures of the Senders
 
 	Inline  bool           // the form will be shown below a conversation; see reply.js
 	Problem string         // explains Edit.Warning
@@ -36,7 +39,15 @@ type composePage struct {
 
 // Scripts returns the scripts that enhance the form, in the order in which they must run.
 func (p *composePage) Scripts() []string {
-	return []string{"recipients.js", "rich.js", "signature.js", "write.js"}
+	return []string{"recipients.js", "richtext.js", "editor.js", "rich.js", "quote.js", "signature.js", "write.js"}
+}
+
+// A textColor is a choice in the formatting editor.
+type textColor struct{ Name, Value string }
+
+// textColors returns colors that have a contrast of at least 4.5 on white.
+func textColors() []textColor {
+	return []textColor{{"Gray", "#6b7075"}, {"Red", "#c5221f"}, {"Orange", "#b45309"}, {"Green", "#137333"}, {"Blue", "#1a56c4"}, {"Purple", "#7b1fa2"}}
 }
 
 // Recipients returns the address field with the given label.
@@ -113,7 +124,7 @@ func (v composeHandler) showCompose() error {
 	}
 	page.BaseVersion, page.Inline = page.Version, v.r.FormValue("inline") != ""
 	v.completePage(&page, v.r.FormValue("ask"))
-	if err := v.reserve(editorFactor * int64(len(page.Text)+len(page.HTML))); err != nil {
+	if err := v.reserve(editorFactor * int64(len(page.Text)+len(page.HTML)+len(strings.Join(page.Signatures, "")))); err != nil {
 		return err
 	}
 	return v.show("compose", title, "", &page)
@@ -121,7 +132,7 @@ func (v composeHandler) showCompose() error {
 
 // startDraft fills in a new message, reply or forward, and returns the page title.
 func (v composeHandler) startDraft(page *composePage) (title string, err error) {
-	page.Edit = new(submission.Edit)
+	page.Edit, page.New = new(submission.Edit), true
 	page.ID, page.To, page.Subject = submission.NewID(), v.r.FormValue("to"), v.r.FormValue("subject")
 	applyMailto(&page.Fields, v.r.FormValue("mailto"))
 	page.Sanitize()
@@ -160,7 +171,12 @@ func (v composeHandler) completePage(page *composePage, ask string) {
 		page.Confirm = sendHandler(v).confirmation(&page.Fields, ask)
 	}
 	page.ShowCc = page.Cc+page.Bcc != ""
-	page.Senders = v.senders(page.From)
+	page.Senders, page.Signatures = v.senders(page.From)
+	plain := v.preferences().Plain
+	page.Formatting = !plain && (page.New || strings.TrimSpace(page.Text) == "") // a draft stays in the editor that it was written in
+	if plain && page.New && page.HTML != "" {
+		page.TextMode = true
+	}
 	page.From = cmp.Or(page.From, page.Senders[0].From)
 	page.Version = v.submission().NextVersion(v.r.Context(), &page.Fields)
 	page.MaxFileBytes = (v.s.cfg.MaxMessageBytes - textAllowance) / 78 * 57 // base64 encodes 57 bytes as a 78-byte line

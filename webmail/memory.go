@@ -49,6 +49,8 @@ func costOf(route string) routeCost {
 	case "GET /write", "POST /save", "POST /send", "POST /later", "POST /schedule", "POST /keep", "POST /settle", "POST /attach",
 		"POST /undo", "POST /invitation":
 		return routeCost{base: 2 * pageMemory, readsTexts: true}
+	case "GET /settings/mail", "POST /settings/mail", "GET /settings/signature", "POST /settings/signature":
+		return routeCost{base: 8 * pageMemory} // every signature, with its logo
 	case "GET /contacts", "POST /contacts", "POST /contacts/import":
 		return routeCost{base: contactsMemory}
 	case "GET /settings/spam", "POST /settings/spam", "GET /people", "GET /contacts/export", "GET /search":

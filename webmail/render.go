@@ -26,6 +26,10 @@ var pages embed.FS
 
 // pageIncludes lists, for some pages, the other pages whose templates they use.
 var pageIncludes = map[string][]string{
+	"pages/compose.html":            {"pages/editor.html"},
+	"pages/settings-mail.html":      {"pages/editor.html"},
+	"pages/settings-signature.html": {"pages/editor.html"},
+
 	"pages/message.html": {"pages/list.html"},
 	"pages/print.html":   {"pages/list.html", "pages/message.html"},
 }
@@ -115,7 +119,7 @@ func newRenderer(zone *time.Location, now func() time.Time) (*renderer, error) {
 	}
 	base, err := webui.Templates(rd.assets).Funcs(template.FuncMap{
 		"when": rd.shortTime, "date": rd.longTime, "size": formatSize, "newID": submission.NewID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-		"selection": selectionText, "part": folderUIDsText,
+		"selection": selectionText, "part": folderUIDsText, "textColors": textColors,
 	}).ParseFS(pages, "pages/base.html", "pages/fresh.html", "pages/confirm.html")
 	if err != nil {
 		return nil, fmt.Errorf("parse shared templates: %w", err)

@@ -43,6 +43,9 @@ var routes = map[string]func(*request) error{
 	"GET /settings/mail":  on(settingsHandler.showMailSettings),
 	"POST /settings/mail": on(settingsHandler.saveMailSettings),
 
+	"GET /settings/signature":  on(settingsHandler.delegateSignature),
+	"POST /settings/signature": on(settingsHandler.delegateSignature),
+
 	"GET /settings/password":         on(securityHandler.showPasswords),
 	"POST /settings/password":        on(securityHandler.changePasswords),
 	"GET /settings/password/factor":  on(securityHandler.showTwoFactor),

@@ -28,7 +28,7 @@ func (s *Server) newSubmission() *submission.Service {
 
 func (v *request) submission() *submission.Session {
 	return v.s.submission.Session(submission.Client{
-		Account: v.account, Remote: v.client.Remote.String(), Identity: v.user().Identity,
+		Account: v.account, Remote: v.client.Remote.String(), Identity: v.user().Identity, Signatures: composeHandler{v}.signatureHTML,
 		Undo: func() time.Duration { return time.Duration(v.preferences().Undo) * time.Second },
 		Reserve: func(ctx context.Context, summary *message.Summary, encoded int) error {
 			defer func(r *http.Request) { v.r = r }(v.r)

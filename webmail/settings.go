@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -121,7 +122,8 @@ type mailPage struct {
 	Profile     string // the default display name
 	UndoChoices []int
 	Languages   []account.Language
-	Aliases     []aliasSignature
+	Main        signatureField
+	Aliases     []signatureField
 	Problem     string // why the form was not saved
 }
 
@@ -130,7 +132,9 @@ func (v settingsHandler) showMailSettings() error {
 	if err != nil {
 		return err
 	}
-	return v.mailForm(http.StatusOK, mailPage{Preferences: v.preferences(), Aliases: v.aliasSignatures(signatures.Own)})
+	page := mailPage{Preferences: v.preferences()}
+	page.Main, page.Aliases = v.signatureFields(signatures)
+	return v.mailForm(http.StatusOK, page)
 }
 
 func (v settingsHandler) mailForm(status int, page mailPage) error {
@@ -155,25 +159,45 @@ func (v settingsHandler) saveMailSettings() error {
 	if err != nil {
 		return covey.Errorf(covey.Invalid, "undo: %w", err)
 	}
-	var entered account.Preferences
-	err = v.user().UpdatePreferences(v.r.Context(), func(p *account.Preferences) {
-		p.Name, p.Signature, p.Language, p.Zone = f.Get("name"), f.Get("signature"), f.Get("language"), f.Get("zone")
-		p.Conversations, p.Undo = f.Get("conversations") != "", undo
-		p.Pane = f.Get("pane") != ""
-		entered = *p
-	})
-	aliases, own := v.postedSignatures(f)
-	if err == nil {
-		err = v.user().SetSignatures(v.r.Context(), aliases, own)
+	signatures, err := v.user().Signatures(v.r.Context())
+	if err != nil {
+		return err
 	}
-	switch covey.KindOf(err) {
-	case covey.Invalid:
-		return v.mailForm(http.StatusBadRequest, mailPage{Preferences: entered, Aliases: v.aliasSignatures(own), Problem: covey.BoundOf(err, "These settings are not valid.")})
-	case covey.TooBig:
-		return v.mailForm(http.StatusRequestEntityTooLarge, mailPage{Preferences: entered, Aliases: v.aliasSignatures(own), Problem: covey.BoundOf(err, "These settings are too large.")})
+	page := mailPage{Preferences: v.preferences()}
+	page.Main, page.Aliases = v.signatureFields(signatures)
+	err = page.Main.read(f)
+	for i := range page.Aliases {
+		err = cmp.Or(err, page.Aliases[i].read(f))
+	}
+	change := func(p *account.Preferences) {
+		p.Name, p.Signature, p.Language, p.Zone = f.Get("name"), page.Main.Text, f.Get("language"), f.Get("zone")
+		p.Conversations, p.Undo = f.Get("conversations") != "", undo
+		p.Pane, p.Plain = f.Get("pane") != "", f.Get("plain") != ""
+	}
+	change(&page.Preferences)
+	if err == nil {
+		err = v.user().UpdatePreferences(v.r.Context(), change)
+	}
+	if err == nil {
+		err = v.saveSignatures(page.Main, page.Aliases)
+	}
+	if problem, ok := settingsProblem(err); ok {
+		page.Problem = problem.Text
+		return v.mailForm(problem.Status, page)
 	}
 	if err != nil {
 		return err
 	}
 	return v.saved("Settings saved.")
+}
+
+// settingsProblem reports whether the user can fix err by changing the form, and explains it.
+func settingsProblem(err error) (userError, bool) {
+	switch covey.KindOf(err) {
+	case covey.Invalid:
+		return userError{Status: http.StatusBadRequest, Text: covey.BoundOf(err, "These settings are not valid.")}, true
+	case covey.TooBig:
+		return userError{Status: http.StatusRequestEntityTooLarge, Text: covey.BoundOf(err, "These settings are too large.")}, true
+	}
+	return userError{}, false
 }

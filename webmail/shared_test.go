@@ -15,7 +15,7 @@ import (
 func TestRoutesForDelegates(t *testing.T) {
 	const (
 		reading  = "GET /,GET /open,GET /search,GET /message,GET /frame,GET /file,GET /files,GET /source,GET /text,GET /folders,GET /news,GET /arrivals,GET /alive,GET /scheduled,"
-		writing  = "GET /write,GET /picture,GET /people,"
+		writing  = "GET /write,GET /picture,GET /people,GET /settings/signature,POST /settings/signature,"
 		changing = "POST /act,POST /folders,GET /deleted,POST /deleted,POST /save,POST /keep,POST /settle,POST /attach,POST /discard,POST /undo,"
 		sending  = "POST /send,"
 		both     = "POST /later,GET /later,POST /schedule,POST /invitation,POST /unsubscribe,"

@@ -16,7 +16,7 @@ const viewCookie = "covey_view"
 
 // viewOptions returns the preferences that belong to the reader rather than to the mailbox.
 func viewOptions(p *account.Preferences) map[string]*bool {
-	return map[string]*bool{"conversations": &p.Conversations, "pane": &p.Pane, "dark": &p.Dark}
+	return map[string]*bool{"conversations": &p.Conversations, "pane": &p.Pane, "dark": &p.Dark, "plain": &p.Plain}
 }
 
 // saveViewOptions sets viewCookie from the user's own preferences, unless it is up to date.

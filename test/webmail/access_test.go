@@ -106,7 +106,7 @@ func TestAccess(t *testing.T) {
 	rules(t, ctx, "passwords")
 
 	do(t, ctx, chromedp.Navigate(at+"/write"))
-	script(t, ctx, `document.querySelector(".more").open=true;document.querySelector(".format").click()`)
+	script(t, ctx, `document.querySelector(".more").open=true;document.querySelector(".color").click()`)
 	typeIn(t, ctx, "[name=to]", "may")
 	until(t, ctx, `document.querySelector("[name=to]").ariaExpanded==="true"`)
 	rules(t, ctx, "write")

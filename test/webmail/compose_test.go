@@ -49,7 +49,7 @@ func TestInlineReply(t *testing.T) {
 	press(t, ctx, "[value=pane]")
 	until(t, ctx, `document.readyState==="complete"&&document.querySelector(".panes")`)
 	open(t, ctx, link(t, ctx, "Offsite"))
-	const writing = `location.pathname==="/message"&&document.activeElement.matches("article .letter.live [name=text]")`
+	const writing = `location.pathname==="/message"&&document.activeElement.matches("article .letter.live .rich")`
 	do(t, ctx, chromedp.EmulateViewport(360, 740), chromedp.KeyEvent("a")) // on a phone, the chips are taller than the window
 	until(t, ctx, writing+`&&document.activeElement.getBoundingClientRect().top<innerHeight-100`)
 	insert(t, ctx, "I am.")
@@ -181,12 +181,15 @@ func TestRestoreInlineReply(t *testing.T) {
 	open(t, ctx, link(t, ctx, "Offsite"))
 	press(t, ctx, "[data-key=r]")
 	insert(t, ctx, "I am.")
-	script(t, ctx, `HTMLFormElement.prototype.submit=()=>{window.submitted=true}`)
+	until(t, ctx, `document.querySelector(".state").textContent.startsWith("Saved")`)
+	script(t, ctx, `HTMLFormElement.prototype.submit=()=>{window.submitted=true};{const f=fetch;window.fetch=(to,how)=>to==="/keep"?Promise.reject():f(to,how)}`)
+	insert(t, ctx, " Really.")
+	script(t, ctx, `addEventListener("beforeunload",(e)=>e.stopImmediatePropagation(),true)`)
 	press(t, ctx, "[formaction='/send']")
 	until(t, ctx, `window.submitted`)
 	open(t, ctx, url+"/")
 	script(t, ctx, `[...document.links].find((a)=>a.textContent==="Restore it").click()`)
-	until(t, ctx, text("Your text was restored.")+`&&`+onWrite+`.value.startsWith("I am.")`)
+	until(t, ctx, text("Your text was restored.")+`&&document.querySelector(".rich").innerText.startsWith("I am. Really.")`)
 	wantValue(t, ctx, posted("to"), "bob@example.org")
 }
 
@@ -195,6 +198,7 @@ func TestPasteImageAndTable(t *testing.T) {
 	_, url := serve(t)
 	logIn(t, ctx, url, "alice@example.org")
 	open(t, ctx, url+"/write?to=alice@example.org&subject=Figures")
+	usePlainText(t, ctx)
 	insert(t, ctx, "Before\n\nAfter")
 	script(t, ctx, `document.querySelector("[name=text]").setSelectionRange(7,7)`)
 	paste(t, ctx, `d.setData("text/plain","cells");d.setData("text/html","<table onclick='x()'><tr><th>Month<th>Sales<tr><td>Jan<td style='text-align:right'>120<script>x()</script></table>")`)
@@ -244,6 +248,7 @@ func TestSignatureFollowsFrom(t *testing.T) {
 		"/write?answer=reply&folder=INBOX&uid=1": {"Hi\n\nSales\nExample Ltd\n\n" + quote, "Hi\n\n" + quote, "Hi\n\nAlice\n\n" + quote},
 	} {
 		open(t, ctx, url+path)
+		usePlainText(t, ctx)
 		insert(t, ctx, "Hi")
 		for _, editor := range []string{"plain", "rich"} {
 			if editor == "rich" {
@@ -251,7 +256,7 @@ func TestSignatureFollowsFrom(t *testing.T) {
 			}
 			for i, from := range []string{"sales", "quiet", "alice"} {
 				script(t, ctx, fmt.Sprintf(`{const f=document.querySelector("[name=from]");f.value="%s@example.org";f.dispatchEvent(new Event("change",{bubbles:true}))}`, from))
-				wantValue(t, ctx, posted("text")+`.replace(/^--$/m,"-- ").trimEnd()`, texts[i])
+				wantValue(t, ctx, posted("text")+`.trimEnd()`, texts[i])
 			}
 		}
 		press(t, ctx, "[formaction='/save']") // otherwise the page may ask before it is left

@@ -42,6 +42,7 @@ func TestForwardKeepsFormatting(t *testing.T) {
 	}
 	send()
 
+	preferPlainText(t, ctx, url)
 	do(t, ctx, chromedp.Navigate(url+"/write?answer=reply&folder=INBOX&uid=1"))
 	script(t, ctx, `document.querySelector("[name=to]").value="bob@example.org"`)
 	typeIn(t, ctx, "[name=text]", "My note")

@@ -39,7 +39,7 @@ func press(t *testing.T, ctx context.Context, button string, fields ...string) {
 	t.Helper()
 	script := ""
 	for i := 0; i < len(fields); i += 2 {
-		script += fmt.Sprintf("document.querySelector('[name=%s]').value=%s;", fields[i], strconv.Quote(fields[i+1]))
+		script += fmt.Sprintf(`{const e=%s;e[e.matches(".rich")?"innerText":"value"]=%q}`, visibleField("[name="+fields[i]+"]"), fields[i+1])
 	}
 	do(t, ctx, chromedp.Evaluate[chromedp.Void](script+"document.querySelector("+strconv.Quote(button)+").click()"))
 }

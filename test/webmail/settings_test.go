@@ -108,12 +108,12 @@ func TestSettings(t *testing.T) {
 	}
 
 	// A signature that is too long is rejected, but stays in the form.
-	do(t, ctx, run("document.querySelector('[name=signature]').value='я'.repeat(4001);document.querySelector('main button.main').click()"))
+	do(t, ctx, run("document.querySelector('.rich').textContent='я'.repeat(4001);document.querySelector('main button.main').click()"))
 	shows("A signature can have at most")
 	keptSignature := func() {
 		t.Helper()
 		shows("Date and time format")
-		if n := ask(t, ctx, chromedp.Evaluate[float64]("document.querySelector('[name=signature]').value.length")); n != 4001 {
+		if n := ask(t, ctx, chromedp.Evaluate[float64]("document.querySelector('.rich').textContent.length")); n != 4001 {
 			t.Errorf("%v letters of the signature are left", n)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 func insert(t *testing.T, ctx context.Context, words string) {
 	t.Helper()
 	until(t, ctx, `document.querySelector(".letter.live")`)
-	script(t, ctx, fmt.Sprintf(`document.querySelector("[name=text]").focus();document.execCommand("insertText",false,%q)`, words))
+	script(t, ctx, fmt.Sprintf(`%s.focus();document.execCommand("insertText",false,%q)`, visibleField("[name=text]"), words))
 }
 
 // TestTwoWindows: who writes on in a window that another one has overtaken loses neither text, and is told.
@@ -119,8 +119,7 @@ func TestKeysWhileWriting(t *testing.T) {
 	}
 
 	// The key for Undo takes back what the button Plain text did, or nothing; it does not empty the letter.
-	script(t, ctx, `document.querySelector(".format").click()`)
-	do(t, ctx, chromedp.KeyEvent("Dear Bob"))
+	typeIn(t, ctx, ".rich", "Dear Bob")
 	script(t, ctx, `document.querySelector("[data-do=plain]").click()`)
 	script(t, ctx, `document.querySelector(".rich").dispatchEvent(new Event("input",{bubbles:true}))`)
 	if got := ask(t, ctx, chromedp.Evaluate[string](`document.querySelector("[name=text]").value`)); !strings.Contains(got, "Dear Bob") || !strings.Contains(got, "hello") {
@@ -135,7 +134,7 @@ func TestPlainAgain(t *testing.T) {
 	logIn(t, ctx, url, "alice@example.org")
 	do(t, ctx, chromedp.Navigate(url+"/write"))
 	until(t, ctx, `document.querySelector(".letter.live")`)
-	script(t, ctx, `document.querySelector(".format").click()`)
+	script(t, ctx, `document.querySelector(".rich").focus()`)
 	script(t, ctx, `{const d=new DataTransfer();d.setData("text/html","<h2>Plan</h2><table><tr><td>Jan</td><td>120</td></tr><tr><td>Feb</td><td>45</td></tr></table>`+
 		`<ol><li>one<li>two</ol><blockquote>yes<br>no</blockquote><p>see <a href='https://example.org/x'>that</a>, <span style='font-weight:700'>now</span></p>");`+
 		`document.querySelector(".rich").dispatchEvent(new ClipboardEvent("paste",{clipboardData:d,bubbles:true,cancelable:true}))}`)
@@ -156,7 +155,7 @@ func TestLinkWithoutWords(t *testing.T) {
 	logIn(t, ctx, url, "alice@example.org")
 	do(t, ctx, chromedp.Navigate(url+"/write"))
 	until(t, ctx, `document.querySelector(".letter.live")`)
-	script(t, ctx, `document.querySelector(".format").click();document.querySelector(".rich").innerHTML="<div>see<a href='https://example.org/x'><img></a></div>"`)
+	script(t, ctx, `document.querySelector(".rich").innerHTML="<div>see<a href='https://example.org/x'><img></a></div>"`)
 	got := ask(t, ctx, chromedp.Evaluate[string](`new FormData(document.querySelector(".letter")).get("text")`))
 	if want := "see <https://example.org/x>"; got != want {
 		t.Errorf("got %q, want %q", got, want)

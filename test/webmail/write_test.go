@@ -84,11 +84,32 @@ func script(t *testing.T, ctx context.Context, js string) {
 	do(t, ctx, chromedp.Evaluate[chromedp.Void](js+";undefined"))
 }
 
+// visibleField returns an expression for a form field, or for the formatting editor that has replaced it.
+func visibleField(selector string) string {
+	return fmt.Sprintf(`((e)=>e.matches("textarea[hidden]")?e.parentElement.querySelector(".rich"):e)(document.querySelector(%q))`, selector)
+}
+
+// usePlainText switches the open compose form to the plain text editor.
+func usePlainText(t *testing.T, ctx context.Context) {
+	t.Helper()
+	until(t, ctx, `document.querySelector(".letter.live")`)
+	press(t, ctx, "[data-do=plain]")
+}
+
+// preferPlainText makes the plain text editor the user's default.
+func preferPlainText(t *testing.T, ctx context.Context, url string) {
+	t.Helper()
+	open(t, ctx, url+"/settings/mail")
+	press(t, ctx, "[name=plain]")
+	press(t, ctx, "main button.main")
+	until(t, ctx, text("Settings saved."))
+}
+
 // typeIn types into a field as somebody does.
 func typeIn(t *testing.T, ctx context.Context, field, text string) {
 	t.Helper()
 	until(t, ctx, fmt.Sprintf("document.querySelector(%q)", field))
-	script(t, ctx, fmt.Sprintf("document.querySelector(%q).focus()", field))
+	script(t, ctx, visibleField(field)+".focus()")
 	do(t, ctx, chromedp.KeyEvent(text))
 }
 
@@ -186,7 +207,7 @@ func TestHidden(t *testing.T) {
 	logIn(t, ctx, url, "alice@example.org")
 	do(t, ctx, chromedp.Navigate(url+"/write"))
 	until(t, ctx, `document.querySelector(".letter.live")`)
-	script(t, ctx, `document.querySelector("[name=text]").value="\u8a9e".repeat(30000);`+
+	script(t, ctx, `document.querySelector(".rich").textContent="\u8a9e".repeat(30000);`+
 		`Object.defineProperty(document,"hidden",{value:true});document.dispatchEvent(new Event("visibilitychange"))`)
 	until(t, ctx, `document.querySelector(".state").textContent`)
 	if got := ask(t, ctx, chromedp.Evaluate[string](`document.querySelector(".state").textContent`)); !strings.HasPrefix(got, "Saved") {
@@ -220,8 +241,7 @@ func TestFormatting(t *testing.T) {
 	do(t, ctx, chromedp.Navigate(url+"/write"))
 	typeIn(t, ctx, "[name=to]", "alice@example.org")
 	typeIn(t, ctx, "[name=subject]", "Formatted")
-	script(t, ctx, `document.querySelector(".format").click()`)
-	do(t, ctx, chromedp.KeyEvent("some "))
+	do(t, ctx, chromedp.KeyEvent("\tsome "))
 	script(t, ctx, `document.querySelector("[data-do=bold]").click()`)
 	do(t, ctx, chromedp.KeyEvent("strong"))
 	script(t, ctx, `document.querySelector("[data-do=bold]").click()`)
@@ -248,7 +268,7 @@ func TestForgottenFile(t *testing.T) {
 	_, url := serve(t)
 	logIn(t, ctx, url, "alice@example.org")
 	do(t, ctx, chromedp.Navigate(url+"/write"))
-	until(t, ctx, `document.querySelector(".letter.live")`)
+	usePlainText(t, ctx)
 	script(t, ctx, `confirm=()=>{said="asked";return false};HTMLFormElement.prototype.submit=()=>{said="sent"}`)
 	for text, want := range map[string]string{
 		"The attachments are new.": "asked", "Anbei der Plan.": "asked", "Der Plan ist angehängt": "asked", "Voir la pièce jointe.": "asked", "См. во вложении": "asked",
@@ -262,7 +282,7 @@ func TestForgottenFile(t *testing.T) {
 	}
 }
 
-// TestFormattedAnswer: an answer is plain until somebody wants it formatted. Then it quotes the message as that looks, its
+// TestFormattedAnswer: for a user who has chosen plain text, an answer is plain until they want it formatted. Then it quotes the message as that looks, its
 // picture too, behind what was typed before; and so it arrives.
 func TestFormattedAnswer(t *testing.T) {
 	ctx := browser(t)
@@ -278,6 +298,7 @@ func TestFormattedAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	logIn(t, ctx, url, "alice@example.org")
+	preferPlainText(t, ctx, url)
 	do(t, ctx, chromedp.Navigate(url+"/write?answer=reply&folder=INBOX&uid=1"))
 	typeIn(t, ctx, "[name=text]", "Yes, it is")
 	if got := ask(t, ctx, chromedp.Evaluate[string](`document.querySelector("[name=text]").value`)); !strings.Contains(got, "wrote:\n> Is this ours?") {

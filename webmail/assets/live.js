@@ -319,6 +319,7 @@
 			const e = form.elements.namedItem(name);
 			if (e.type !== "checkbox") e.value = value;
 		}
+		form?.dispatchEvent(new CustomEvent("restored", {detail: new Map(saved.fields)})); // for the formatting editor
 		if (form) showStatus("Your text was restored. It may not have been saved yet.");
 		sessionStorage.removeItem("sent");
 	} else if (saved) {

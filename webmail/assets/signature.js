@@ -1,14 +1,25 @@
-// Swaps the signature when the user chooses another From address. An edited signature is left alone.
+// Swaps the signature when the user chooses another From address, and gives it its formatting in the
+// formatting editor. An edited signature is left alone.
 "use strict";
 (() => {
 	const form = document.querySelector("form.letter");
 	if (!form) return;
 	const {from, text, answers} = form.elements, rich = form.querySelector(".rich");
 	const isSeparator = (line) => line?.trim() === "--", normal = (line) => line.replace(/\s+/g, " ").trim();
-	const selected = () => {
-		const lines = from.selectedOptions[0].dataset.signature?.split("\n") ?? [];
+
+	// A signature is a list of lines. In the formatting editor, each top-level node counts as a line, and a
+	// formatted signature is a single node.
+	const plainSignature = (option) => {
+		const lines = option.dataset.signature?.split("\n") ?? [];
 		return lines.slice(isSeparator(lines[0]) ? 1 : 0);
 	};
+	const signature = (option) => {
+		const template = !rich.hidden && form.querySelectorAll("template.signature")[option.dataset.formatted];
+		return template ? [document.importNode(template.content.firstChild, true)] : plainSignature(option);
+	};
+	const imageID = (img) => new URL(img.dataset.src ?? img.src, location).searchParams.get("id");
+	const lineText = (line) => typeof line === "string" ? line
+		: (line.nodeName === "BLOCKQUOTE" ? ">" : "") + line.textContent + [...line.querySelectorAll?.("img") ?? []].map(imageID).join();
 
 	// quoteStart returns the index of the line that introduces the quoted or forwarded message, if there is one.
 	const quoteStart = (lines) => {
@@ -19,22 +30,21 @@
 	// old signature is gone.
 	const plan = (lines, old, now) => {
 		const end = quoteStart(lines), quotes = end < lines.length;
-		if (!old.length) return now.length ? [end, 0, quotes ? [...now, ""] : ["", "-- ", ...now]] : undefined;
-		const at = lines.slice(0, end).findLastIndex((_, i) => i + old.length <= end && old.every((s, n) => normal(s) === normal(lines[i + n])));
+		if (!old.length) return [end, 0, !now.length ? [] : quotes ? [...now, ""] : ["", "-- ", ...now]];
+		const at = lines.slice(0, end).findLastIndex((_, i) => i + old.length <= end && old.every((s, n) => normal(lineText(s)) === normal(lines[i + n])));
 		if (at < 0) return;
 		if (now.length) return [at, old.length, now];
-		if (isSeparator(lines[at - 1])) return lines[at - 2] === "" ? [at - 2, old.length + 2, []] : [at - 1, old.length + 1, []];
+		if (isSeparator(lines[at - 1])) return lines[at - 2] === "" && at > 2 ? [at - 2, old.length + 2, []] : [at - 1, old.length + 1, []];
 		return [at, old.length + (lines[at + old.length] === "" ? 1 : 0), []];
 	};
 
-	let current = selected();
-	from.addEventListener("change", () => {
-		if (!from.value) return; // "Other address…"
-		const nodes = [...rich.childNodes], now = selected();
-		const lines = rich.hidden ? text.value.split("\n") : nodes.map((n) => (n.nodeName === "BLOCKQUOTE" ? ">" : "") + n.textContent);
-		const [at, count, added] = plan(lines, current, now) ?? [];
+	let current = from.selectedOptions[0];
+	const swap = (option) => {
+		const nodes = [...rich.childNodes], now = signature(option);
+		const lines = rich.hidden ? text.value.split("\n") : nodes.map(lineText);
+		const [at, count, added] = plan(lines, signature(current), now) ?? plan(lines, plainSignature(current), now) ?? [];
 		if (!added) return;
-		current = now;
+		current = option;
 		if (rich.hidden) {
 			const caret = text.selectionStart;
 			text.value = lines.toSpliced(at, count, ...added).join("\n");
@@ -42,10 +52,16 @@
 			return;
 		}
 		for (const line of added) {
-			const div = document.createElement("div");
-			div.append(line.replace(/^ | (?= )/g, "\u00a0") || document.createElement("br"));
-			rich.insertBefore(div, nodes[at] ?? null);
+			const node = typeof line === "string" ? richText.lineElement(line) : line;
+			richEditor.applyStyles(node);
+			rich.insertBefore(node, nodes[at] ?? null);
 		}
 		for (const n of nodes.slice(at, at + count)) n.remove();
-	});
+	};
+	from.addEventListener("change", () => { if (from.value) swap(from.selectedOptions[0]); }); // not for "Other address…"
+
+	// The server starts a message with the plain signature, which is all that works without JavaScript.
+	const addFormatting = () => { if (current.dataset.formatted) swap(current); };
+	form.addEventListener("formattingStarted", addFormatting);
+	if (!rich.hidden && "new" in form.dataset) addFormatting();
 })();

@@ -194,5 +194,10 @@ func describeIdentities(ctx context.Context, user *account.User, changed time.Ti
 			list = append(list, setting(admin.SettingIdentity, "signature of "+addr.String()+": "+text, changed))
 		}
 	}
+	for _, text := range slices.Sorted(maps.Values(signatures.Delegates)) {
+		if text != "" {
+			list = append(list, setting(admin.SettingIdentity, "signature of a delegate: "+text, changed))
+		}
+	}
 	return list, err
 }

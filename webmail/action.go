@@ -60,8 +60,8 @@ func (v listHandler) applyAction() error {
 		v.redirect(next)
 		return nil
 	}
-	if form.Get("do") == "move" && form.Get("to") == "" && (form.Has("uid") || form.Get("all") != "") {
-		return v.chooseFolder(form, next)
+	if form.Get("do") == "move" && form.Get("to") == "" && !form.Has("new") && (form.Has("uid") || form.Get("all") != "") {
+		return v.chooseFolder(form, next, "")
 	}
 	s := &selection{v: v.request}
 	defer s.close()
@@ -71,6 +71,18 @@ func (v listHandler) applyAction() error {
 	}
 	n := notice{Text: "No messages selected."}
 	if len(s.parts) > 0 {
+		if form.Get("do") == "snooze" {
+			return v.snooze(s, form, next)
+		}
+		if form.Get("do") == "move" && form.Has("new") {
+			to, problem, err := v.createDestination(form.Get("new"))
+			if err != nil {
+				return err
+			} else if problem != "" {
+				return v.chooseFolder(form, next, problem)
+			}
+			form.Set("to", to)
+		}
 		canceled := v.scheduler().countCanceled()
 		if n, err = s.apply(form); err != nil {
 			return err
@@ -79,6 +91,13 @@ func (v listHandler) applyAction() error {
 			n.Text += " Scheduled sending was canceled."
 		}
 	}
+	s.finish(n, form, next)
+	return nil
+}
+
+// finish redirects to the next page, which shows the notice.
+func (s *selection) finish(n notice, form url.Values, next string) {
+	v := s.v
 	if !s.searchedBackTo.IsZero() { // the search timed out; show a new search for the messages that it did not reach
 		day := s.searchedBackTo.In(v.renderer().zone).AddDate(0, 0, 1).Format(time.DateOnly)
 		n.Text = strings.TrimSpace(n.Text + " The search timed out before reaching the older messages shown below.")
@@ -88,7 +107,6 @@ func (v listHandler) applyAction() error {
 		v.flash(n)
 	}
 	v.redirect(next)
-	return nil
 }
 
 // apply performs the form's action on the selection and returns the notice to show.
@@ -98,6 +116,8 @@ func (s *selection) apply(form url.Values) (notice, error) {
 	switch {
 	case name == "delete":
 		return s.deletePermanently()
+	case name == "unsnooze":
+		return s.unsnooze(form)
 	case name == "back": // undo: each folder's messages have their own destination
 		a.pastTense = "moved back"
 		if !slices.ContainsFunc(s.parts, func(p folderSelection) bool { return p.to != to }) {
@@ -172,22 +192,32 @@ func (s *selection) setFlags(a action) error {
 
 // moveParts moves each folderSelection. The notice offers Undo. It counts conversations if there are
 // fewer of those than messages, so that the number matches the rows that the user selected.
-func (v listHandler) moveParts(parts []folderSelection, conversations int, pastTense string) (n notice, err error) {
+func (v listHandler) moveParts(parts []folderSelection, conversations int, pastTense string) (notice, error) {
+	return moveWith(parts, conversations, pastTense, func(p folderSelection) (*storage.Result, error) {
+		return p.view.Move(v.r.Context(), p.uids, p.to)
+	})
+}
+
+// moveWith is moveParts with another way to move the messages.
+func moveWith(parts []folderSelection, conversations int, pastTense string, move func(folderSelection) (*storage.Result, error)) (n notice, err error) {
 	moved := 0
 	err = forEachPart(parts, func(p folderSelection) error {
 		box := p.view.Mailbox()
 		if p.to == box.Name {
 			return nil
 		}
-		r, err := p.view.Move(v.r.Context(), p.uids, p.to)
+		r, err := move(p)
 		if err != nil || len(r.Placed) == 0 {
 			return err
+		}
+		if moved += len(r.Placed); r.Placed[0].Mailbox == box.ID { // snoozed again, which a move cannot undo
+			return nil
 		}
 		undo := undoMove{Box: uint64(r.Placed[0].Mailbox), To: box.Name}
 		for _, placed := range r.Placed {
 			undo.UIDs = append(undo.UIDs, storage.UIDRange{First: placed.UID, Last: placed.UID})
 		}
-		undo.UIDs, moved = uidset.Normalize(undo.UIDs), moved+len(r.Placed)
+		undo.UIDs = uidset.Normalize(undo.UIDs)
 		n.Undo = append(n.Undo, undo)
 		return nil
 	})

@@ -43,7 +43,7 @@ type arrival struct {
 
 // listArrivals reports the unread messages that have arrived in the Inbox since the cursor in the
 // request. Without a cursor it reports none. Old mail that is moved or imported into the Inbox also gets
-// a new UID, so the date is checked too.
+// a new UID, so the date is checked too, except for mail that returns from being snoozed.
 func (v listHandler) listArrivals() error {
 	v.wantsJSON = true
 	after, err := v.uidParam("after")
@@ -69,7 +69,7 @@ func (v listHandler) listArrivals() error {
 		first := max(after+1, view.UID(view.Len()-min(view.Len(), maxArrivalsScanned)+1))
 		oldest := time.Unix(since, 0).Add(-arrivalSlack)
 		err = view.Messages(v.r.Context(), storage.Query{UIDs: []storage.UIDRange{{First: first, Last: view.LastUID()}}}, func(m *storage.Message) error {
-			if m.Flags.System&(covey.Seen|covey.Deleted) == 0 && m.Date.After(oldest) {
+			if m.Flags.System&(covey.Seen|covey.Deleted) == 0 && m.Date.After(oldest) || isBackFromSnooze(m) {
 				found = append(found, storage.Located{Mailbox: box.ID, UID: m.UID})
 			}
 			return nil

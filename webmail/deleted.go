@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -87,7 +88,7 @@ func folderPath(name string) string {
 	return labelOf(name)
 }
 
-// recoverDeleted returns the selected items to their folders.
+// recoverDeleted returns the selected items to their folders, or their messages to the Inbox.
 func (v deletedHandler) recoverDeleted() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -96,7 +97,14 @@ func (v deletedHandler) recoverDeleted() error {
 	if err != nil {
 		return err
 	}
-	done, err := v.mail.Undelete(v.r.Context(), selected)
+	undelete := v.mail.Undelete
+	if v.r.PostForm.Get("to") == "inbox" {
+		if err := v.user().RequireLevel(directory.LevelPeople); err != nil {
+			return err
+		}
+		undelete = v.mail.UndeleteToInbox
+	}
+	done, err := undelete(v.r.Context(), selected)
 	text := recoveredText(done)
 	switch {
 	case errors.Is(err, covey.OverQuota):

@@ -134,6 +134,8 @@ func describeCondition(c rules.Condition) string {
 	switch {
 	case c.Part == rules.Larger || c.Part == rules.Smaller:
 		return name + " " + row.Text
+	case c.Part == rules.Header && row.Text == "" && c.Not:
+		return "Header " + row.Header + " does not exist"
 	case c.Part == rules.Header && row.Text == "":
 		return "Header " + row.Header + " exists"
 	case row.Text == "":
@@ -143,10 +145,8 @@ func describeCondition(c rules.Condition) string {
 	case c.Part == rules.Attachment:
 		name = "Attachment name"
 	}
-	if c.Is {
-		return name + " is “" + row.Text + "”"
-	}
-	return name + " contains “" + row.Text + "”"
+	i = slices.IndexFunc(comparisons, func(how comparison) bool { return how.Is == c.Is && how.Not == c.Not })
+	return name + " " + comparisons[i].Name + " “" + row.Text + "”"
 }
 
 // isDefaultFolder reports whether name is a default folder, which delivery recreates if it is

@@ -23,9 +23,11 @@ type filterPage struct {
 	Rule    rules.Rule
 	Rows    []conditionRow // the conditions as typed, followed by some blank rows
 	Forward string         // as typed
+	New     string         // as typed: the folder to create and move to, instead of Rule.Folder
 	Problem string
 	Folders []folderChoice
 	Parts   []partName
+	How     []comparison
 	MaxText int
 
 	NoForwarding bool // the administrator has turned off forwarding
@@ -38,20 +40,30 @@ type partName struct {
 }
 
 var partNames = []partName{
-	{rules.From, "From"}, {rules.To, "To or Cc"}, {rules.Subject, "Subject"}, {rules.List, "Mailing list"}, {rules.Header, "Header"},
+	{rules.From, "From"}, {rules.To, "To or Cc"}, {rules.Subject, "Subject"}, {rules.Body, "Body"}, {rules.List, "Mailing list"}, {rules.Header, "Header"},
 	{rules.Larger, "Larger than"}, {rules.Smaller, "Smaller than"}, {rules.Attachment, "Has attachment"}, {rules.NoAttachment, "Has no attachment"},
+}
+
+// A comparison is a way to test a part against a text.
+type comparison struct {
+	Value, Name string
+	Is, Not     bool
+}
+
+var comparisons = []comparison{
+	{"has", "contains", false, false}, {"lacks", "does not contain", false, true}, {"is", "is", true, false}, {"isnot", "is not", true, true},
 }
 
 // A conditionRow is a condition as the form shows it.
 type conditionRow struct {
-	Part   rules.Part
-	Is     bool
-	Header string
-	Text   string
+	Part    rules.Part
+	Is, Not bool
+	Header  string
+	Text    string
 }
 
 func newConditionRow(c rules.Condition) conditionRow {
-	row := conditionRow{Part: c.Part, Is: c.Is, Text: c.Text}
+	row := conditionRow{Part: c.Part, Is: c.Is, Not: c.Not, Text: c.Text}
 	switch c.Part {
 	case rules.Header:
 		row.Header, row.Text = c.Field()
@@ -85,7 +97,7 @@ func (row conditionRow) blank() bool {
 
 // condition converts a row. It leaves the reporting of mistakes to rules.Set.Check.
 func (row conditionRow) condition() rules.Condition {
-	c := rules.Condition{Part: row.Part, Is: row.Is, Text: row.Text}
+	c := rules.Condition{Part: row.Part, Is: row.Is, Not: row.Not, Text: row.Text}
 	switch row.Part {
 	case rules.Header:
 		c.Text = strings.TrimSuffix(row.Header, ":") + ":" + row.Text
@@ -93,12 +105,12 @@ func (row conditionRow) condition() rules.Condition {
 			c.Text = "" // the name contains a colon
 		}
 	case rules.Larger, rules.Smaller:
-		c.Is, c.Text = false, ""
+		c.Is, c.Not, c.Text = false, false, ""
 		if size, err := bytesize.ParseDecimal(row.Text); err == nil {
 			c.Text = strconv.FormatInt(size, 10)
 		}
 	case rules.NoAttachment:
-		c.Is, c.Text = false, ""
+		c.Is, c.Not, c.Text = false, false, ""
 	}
 	return c
 }
@@ -135,7 +147,7 @@ func (v filtersHandler) filterForm(page filterPage) (err error) {
 	if page.Folders, err = v.folderChoices(); err != nil {
 		return err
 	}
-	page.Parts, page.MaxText, page.NoForwarding = partNames, rules.MaxText, !v.s.cfg.Directory.UserForwarding()
+	page.Parts, page.How, page.MaxText, page.NoForwarding = partNames, comparisons, rules.MaxText, !v.s.cfg.Directory.UserForwarding()
 	if page.Problem == "" {
 		page.Forward = page.Rule.Forward.String()
 		for _, c := range page.Rule.When {
@@ -159,12 +171,19 @@ func (v filtersHandler) saveFilter(set rules.Set, version uint64, n int) error {
 		return err
 	}
 	page.Version, page.N = version, n
-	if page.Problem, err = v.checkFilter(&page); err != nil {
+	page.Problem, err = v.checkFilter(&page)
+	r := page.Rule
+	if err == nil && page.Problem == "" && page.New != "" {
+		r.Folder, page.Problem, err = v.createDestination(page.New)
+	}
+	if err != nil {
 		return err
 	} else if page.Problem != "" {
 		return v.filterForm(page)
 	}
-	r := page.Rule
+	if r.Folder == storage.Inbox {
+		r.Folder = ""
+	}
 	if n == 0 {
 		set = append(set, r)
 	} else {
@@ -200,6 +219,9 @@ func (v filtersHandler) checkFilter(page *filterPage) (problem string, err error
 		}
 	}
 	set := rules.Set{*r}
+	if set.UsesBodyOrNot() && dir.Level() < directory.LevelPeople {
+		return "Conditions on the body, “does not contain” and “is not” will be available when the server upgrade is complete.", nil
+	}
 	if set.Extended() && dir.Level() < directory.LevelTeam {
 		return "Conditions on headers, size and attachments, forwarding and deleting will be available when the server upgrade is complete.", nil
 	}
@@ -229,7 +251,10 @@ func (v filtersHandler) parseFilter() (page filterPage, err error) {
 		if err != nil || !slices.ContainsFunc(partNames, func(p partName) bool { return p.Part == rules.Part(part) }) {
 			return page, covey.Errorf(covey.Invalid, "unknown field in a filter condition")
 		}
-		row := conditionRow{Part: rules.Part(part), Is: how[i] == "is", Text: textclean.Line(text, maxForm)}
+		row := conditionRow{Part: rules.Part(part), Text: textclean.Line(text, maxForm)}
+		if at := slices.IndexFunc(comparisons, func(c comparison) bool { return c.Value == how[i] }); at >= 0 {
+			row.Is, row.Not = comparisons[at].Is, comparisons[at].Not
+		}
 		if i < len(headers) {
 			row.Header = textclean.Line(headers[i], maxForm)
 		}
@@ -243,8 +268,6 @@ func (v filtersHandler) parseFilter() (page filterPage, err error) {
 	if r.Folder = form.Get("to"); r.Folder != "" {
 		r.Folder, err = storage.CleanName(r.Folder)
 	}
-	if r.Folder == storage.Inbox {
-		r.Folder = ""
-	}
+	page.New = textclean.Line(form.Get("new"), maxForm)
 	return page, err
 }

@@ -210,14 +210,35 @@ func (c *folderChange) create(parent, name string) (notice, error) {
 	if err != nil {
 		return notice{}, err
 	}
-	err = c.v.mail.Create(c.v.r.Context(), name, storage.NoUse)
+	err = c.v.createFolder(name)
 	if errors.Is(err, covey.Exists) { // possibly a repeated request
 		return notice{Text: "Folder “" + name + "” already exists."}, nil
 	}
-	if err == nil {
-		err = c.v.mail.Subscribe(c.v.r.Context(), name) // some mail clients show only subscribed folders
-	}
 	return notice{Text: "Folder “" + name + "” created."}, err
+}
+
+// createFolder creates a folder and subscribes to it, because some mail clients show only subscribed folders.
+func (v *request) createFolder(name string) error {
+	v.folderCache = nil
+	if err := v.mail.Create(v.r.Context(), name, storage.NoUse); err != nil {
+		return err
+	}
+	return v.mail.Subscribe(v.r.Context(), name)
+}
+
+// createDestination returns the folder with a name that the user typed, which it creates if necessary. If
+// the user must choose another name, it returns the reason instead.
+func (v *request) createDestination(typed string) (name, problem string, err error) {
+	if name, err = folderName(typed); err == nil {
+		err = v.createFolder(name)
+	}
+	switch kind := covey.KindOf(err); {
+	case err == nil, kind == covey.Exists:
+		return name, "", nil
+	case kind == covey.Invalid, kind == covey.Limit:
+		return "", strings.TrimSuffix(covey.BoundOf(err, "That folder name isn't allowed"), ".") + ".", nil
+	}
+	return "", "", err
 }
 
 // folderName normalizes a folder name entered by the user so that IMAP clients can open it. It

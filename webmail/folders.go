@@ -86,6 +86,7 @@ func rankFolders(all []mailbox.Folder) []rankedFolder {
 			ranks[all[i].Name] = p
 		}
 	}
+	ranks[mailbox.SnoozeFolder] = 0 // follows the Inbox, but can be renamed and deleted like any other folder
 	list := make([]rankedFolder, 0, len(all))
 	for i := range all {
 		f := &all[i]
@@ -132,6 +133,8 @@ func sidebarFolders(all []mailbox.Folder, here string) []folder {
 			}
 		} else if use := mailbox.LikelyUse(&f.Mailbox); use != storage.NoUse {
 			entry.Icon = iconOf(use)
+		} else if f.Name == mailbox.SnoozeFolder {
+			entry.Icon = "clock"
 		}
 		list[i] = entry
 	}

@@ -54,7 +54,8 @@ type row struct {
 	Flagged  bool
 	Answered bool
 	Files    bool
-	Badge    string // in search results, the folder's label; in Sent, "Scheduled" if not yet sent
+	Badge    string    // in search results, the folder's label; in Sent, "Scheduled" if not yet sent
+	Until    time.Time // when a snoozed message returns
 
 	// Set only in search results.
 	Selection string // the form value that selects the result
@@ -114,7 +115,7 @@ func (s *folderView) listPage(before, after covey.UID) (*listPage, error) {
 	if page.Use == useNames[storage.Sent] {
 		s.v.scheduler().markScheduled(s.box.ID, page.Rows)
 	}
-	return page, nil
+	return page, s.markSnoozed(page.Rows)
 }
 
 // page fills in the rows and the paging links.
@@ -174,6 +175,9 @@ func rowOf(m *storage.Message, box *storage.Mailbox, params ...string) row {
 		UID: m.UID, UIDs: []storage.UIDRange{{First: m.UID, Last: m.UID}}, URL: messageURL(box.Name, m.UID, params...), Date: m.Date,
 		Unread: m.Flags.System&covey.Seen == 0, use: useNames[mailbox.UseOf(box)],
 		Flagged: m.Flags.System&covey.Flagged != 0, Answered: m.Flags.System&covey.Answered != 0,
+	}
+	if box.Name == storage.Inbox && isBackFromSnooze(m) {
+		r.Badge = "Back from snooze"
 	}
 	sum, err := message.DecodeBrief(m.Summary)
 	if err != nil {

@@ -16,6 +16,7 @@ type notice struct {
 	Text    string
 	Problem bool          `json:",omitempty"` // the action failed, so the toast stays until it is dismissed
 	Undo    []undoMove    `json:",omitempty"`
+	Snoozed bool          `json:",omitempty"` // the moves in Undo unsnooze the messages
 	Sent    *undoOffer    `json:",omitempty"` // a just-sent message, which Undo cancels
 	Marked  *undoMark     `json:",omitempty"`
 	Renamed *folderRename `json:",omitempty"` // the rename that Undo performs to restore a folder

@@ -35,6 +35,7 @@ type messagePage struct {
 	NewerMessages string // URL of the conversation's newer messages, if any
 	Messages      []messageView
 	ScheduledFor  time.Time // set if the message is scheduled to be sent
+	SnoozedUntil  time.Time // set if the message is snoozed
 
 	List   *listPage // the list next to the reading pane; nil if there is none
 	before covey.UID // selects the page of the folder that Back leads to
@@ -96,6 +97,9 @@ func (v readHandler) showMessage() error {
 				page.ScheduledFor = l.NotBefore
 			}
 		}
+	}
+	if page.SnoozedUntil, err = s.snoozedUntil(page.UIDs); err != nil {
+		return err
 	}
 	if err := s.linkNeighbors(&o.msg, t, &page); err != nil {
 		return err

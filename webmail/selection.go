@@ -50,12 +50,12 @@ func (s *selection) parse(form url.Values) error {
 	if form.Has("folder") {
 		return s.fromFolder(form)
 	}
-	s.fromSearch, s.keepReplies = true, slices.Contains([]string{"archive", "inbox", "move"}, form.Get("do"))
+	s.fromSearch, s.keepReplies = true, slices.Contains([]string{"archive", "inbox", "move", "snooze"}, form.Get("do"))
 	if all := form.Get("all"); all != "" {
 		return s.fromQuery(form.Get("q"), all)
 	}
 	to := form["to"]
-	if form.Get("do") != "back" {
+	if do := form.Get("do"); do != "back" && (do != "unsnooze" || to == nil) {
 		to = nil
 	} else if len(to) != len(form["uid"]) {
 		return covey.Errorf(covey.Invalid, "%d folders for %d moves", len(to), len(form["uid"]))

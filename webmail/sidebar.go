@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
+	"github.com/covey-mail/covey/storage"
 )
 
 // An account may have thousands of folders, and a page lists each of them twice. With html/template
@@ -147,8 +148,7 @@ func (f *folder) writeItem(b *strings.Builder) {
 	b.WriteString(` class="has">` + label + "<b>" + decimal(f.Count) + `<span class="word"> ` + counted + "</span></b></a></li>")
 }
 
-// Targets returns the "Move to" destinations as HTML options. If some folders are hidden, a final
-// option leads to chooseFolder.
+// Targets returns the "Move to" destinations as HTML options. The final options lead to chooseFolder.
 func (v pageData) Targets() template.HTML {
 	var b strings.Builder
 	list := v.VisibleFolders()
@@ -160,6 +160,7 @@ func (v pageData) Targets() template.HTML {
 	if len(list) < len(v.Folders) {
 		b.WriteString(`<option value="">Other folder…</option>`)
 	}
+	b.WriteString(`<option value="">New folder…</option>`)
 	return template.HTML(b.String())
 }
 
@@ -189,23 +190,33 @@ type movePage struct {
 	Find    string
 	Folders []folder
 	Omitted int // number of matching folders not shown
+
+	New, Problem string // the name that was typed for a new folder, and why it cannot be created
 }
 
 // A formField is a hidden field that is carried over to the next form.
 type formField struct{ Name, Value string }
 
+// selectionFields returns the fields of a form that select messages and name the page to return to.
+func selectionFields(form url.Values) (fields []formField) {
+	for _, name := range []string{"folder", "box", "uid", "all", "q", "next"} {
+		for _, value := range form[name] {
+			fields = append(fields, formField{name, value})
+		}
+	}
+	return fields
+}
+
 // chooseFolder shows a folder picker for a move that has no destination yet. A drop-down list does
 // not fit on a phone, and some users have thousands of folders.
-func (v listHandler) chooseFolder(form url.Values, back string) error {
+func (v listHandler) chooseFolder(form url.Values, back, problem string) error {
 	all, err := v.sidebar("")
 	if err != nil {
 		return err
 	}
-	page := movePage{Back: back, Find: textclean.Line(form.Get("find"), maxNameComponent)}
-	for _, name := range []string{"folder", "box", "uid", "all", "q", "next"} {
-		for _, value := range form[name] {
-			page.Fields = append(page.Fields, formField{name, value})
-		}
+	page := movePage{
+		Fields: selectionFields(form), Back: back, Find: textclean.Line(form.Get("find"), maxNameComponent),
+		New: textclean.Line(form.Get("new"), storage.MaxNameLength), Problem: problem,
 	}
 	list := slices.DeleteFunc(filterFolders(all, page.Find), func(f folder) bool { return f.NoMail || f.Name == form.Get("folder") })
 	page.Folders = list[:min(len(list), maxSidebarFolders)]

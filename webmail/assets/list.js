@@ -57,7 +57,7 @@
 	// click applies to the next row. An action that closes the open conversation loads the list page.
 	const act = (fields, targets) => {
 		const action = fields.get("do"), open = targets.includes(openRow());
-		if (fields.has("all") || open && action !== "read" && !action.endsWith("flag")) return navigate(fields);
+		if (fields.has("all") || action === "snooze" || open && action !== "read" && !action.endsWith("flag")) return navigate(fields);
 		if (open && action !== "read") { // the pane's toolbar shows the star too
 			fields.set("here", $(".open [name=here]").value);
 			return navigate(fields);

@@ -90,6 +90,8 @@ var layers = map[string]int{
 	"node/internal/undelete":   11,
 	"node/internal/secure":     11,
 	"node/internal/compaction": 11,
+	"node/internal/invite":     11,
+	"node/internal/importjob":  11,
 	"node/control":             12,
 	"console/api":              13,
 	"console":                  14,

@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/userfile"
 )
 
 func (v *request) exportAccounts() error {
@@ -58,7 +58,7 @@ func exportCSV[T any](v *request, read func(after string) ([]T, string, error), 
 		for _, item := range page {
 			cells := row(item)
 			for i := range cells {
-				cells[i] = spreadsheetText(cells[i])
+				cells[i] = userfile.SpreadsheetText(cells[i])
 			}
 			_ = out.Write(cells)
 		}
@@ -72,19 +72,4 @@ func exportCSV[T any](v *request, read func(after string) ([]T, string, error), 
 	}
 	out.Flush()
 	return nil
-}
-
-// spreadsheetText keeps a spreadsheet from evaluating a cell as a formula, by inserting an apostrophe.
-// It also does so after a semicolon or tab, where a spreadsheet in some locales starts a new cell.
-func spreadsheetText(cell string) string {
-	var b strings.Builder
-	atStart := true
-	for _, r := range cell {
-		if atStart && strings.ContainsRune("=+-@＝＋－＠", r) {
-			b.WriteByte('\'')
-		}
-		b.WriteRune(r)
-		atStart = strings.ContainsRune(";\t\r\n", r) || atStart && (r == '"' || unicode.IsSpace(r))
-	}
-	return b.String()
 }

@@ -25,8 +25,8 @@ func (n *Node) startAdmin(context.Context) error {
 	n.control = control.New(control.Config{
 		Stats: recorder, Settings: n.cfg.Host(), OutboundRecipients: n.cfg.Limits.OutboundRecipients, SendUsage: n.sendLimits.Usage,
 		Warnings: func() []admin.Finding { return append(n.scannerWarnings(), n.blocklistWarnings()...) },
-		Junk:     n.engine.junk,
-		Folder:   n.dataDir, Links: n.links, Member: n.member, Host: e.host, Replicas: e.replicas, Log: e.log, Directory: e.directory, Table: n.table,
+		Junk:     n.engine.junk, Delivery: n.delivery,
+		Folder: n.dataDir, Links: n.links, Member: n.member, Host: e.host, Replicas: e.replicas, Log: e.log, Directory: e.directory, Table: n.table,
 		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.mailLog, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
 		ReleaseStalled: n.outbound.ReleaseStalled, Spam: e.spam,
 		Keys: n.keys, Accounts: n.accounts, SSO: n.sso, Backups: backups, Sources: n.sourceAddrs, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
@@ -40,6 +40,7 @@ func (n *Node) startAdmin(context.Context) error {
 	n.background.Go(func() { n.control.Run(n.work) })
 	n.background.Go(func() { n.control.RunRebalances(n.work) })
 	n.background.Go(func() { n.control.RunCompactions(n.work) })
+	n.background.Go(func() { n.control.RunImports(n.work) })
 	n.background.Go(func() { n.control.Mover().Run(n.work) })
 	n.background.Go(func() { n.control.FinishRemovals(n.work) })
 	n.background.Go(func() { n.control.WatchClocks(n.work) })

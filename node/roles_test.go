@@ -369,6 +369,12 @@ func (f *tenants) protectionCases() map[string][]roleCase {
 		admin.UserBulk: requests[admin.BulkRequest, []admin.BulkOutcome]{n}.allow("only an operator", admin.BulkRequest{Action: admin.BulkRemove, Accounts: []admin.BulkAccount{{Address: boss}}}),
 
 		admin.UserReview: named[admin.Review](f, name, bobAddr, foreign, admins),
+		admin.UserInvite: named[admin.Invitation](f, func(s string) admin.InviteRequest { return admin.InviteRequest{Address: s} }, "invited@example.org", foreign, admins),
+		admin.UserInviteAll: named[[]admin.Invitation](f, func(s string) admin.InviteAllRequest {
+			return admin.InviteAllRequest{Addresses: []string{aliceAddr, s}}
+		}, "invited@example.org", foreign, admins),
+		admin.UserUninvite: named[admin.Done](f, name, aliceAddr, foreign, admins),
+
 		admin.UserSecure: append(
 			requests[admin.SecureRequest, admin.Secured]{n}.deny(admin.SecureRequest{Address: bobAddr, RemoveShares: true}, admin.SecureRequest{Address: aliceAddr, RemoveTokens: true}),
 			named[admin.Secured](f, func(s string) admin.SecureRequest { return admin.SecureRequest{Address: s} }, "renamed@example.org", foreign, admins)...),
@@ -387,6 +393,7 @@ func TestRoles(t *testing.T) {
 		servertest.WaitFor(t, "the notice is recorded", func() bool { return f.n.engine.directory.SendHold(u.ID).Notified })
 	}
 	call(t, f.n, ops.AliasAdd, admin.Alias{Address: "spare-alias@example.org", Targets: []string{aliceAddr}})
+	call(t, f.n, ops.ClusterSet, admin.Settings{WebmailURL: new("https://mail.example.org")})
 	domainAdmin, readOnly := f.as(admin.DomainAdmin, "example.org"), f.as(admin.ReadOnly)
 	f.checkIsolation(domainAdmin)
 	call(t, f.n, ops.UserPurge, admin.Name{Name: "held@" + rival})

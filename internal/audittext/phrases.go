@@ -65,6 +65,11 @@ func accountPhrases() []phrase {
 		{"token.create", "create the API token {target}"},
 		{"token.revoke", "revoke the API token {target}"},
 		{"console.login", "log in to the console"},
+		{"user.invite to", "mail an invitation for {target} to {to}"},
+		{"user.invite", "create an invitation for {target}"},
+		{"user.invite-all", "invite those without a password among {addresses|the imported accounts}"},
+		{"user.uninvite", "cancel the invitation for {target}"},
+		{"user.invite.accept", "set the password of {target} with an invitation from {by}"},
 		{"console.two-factor", "set up two-factor authentication"},
 	}
 }

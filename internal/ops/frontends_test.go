@@ -41,7 +41,6 @@ var gaps = []struct {
 	{both, "not built yet: forming a pair and switching it, except by draining the main node", "ClusterSwitch ClusterPair SwitchStatus"},
 
 	{api, "a token that could create tokens would outlive its own revocation", "TokenCreate TokenRevoke"},
-	{api, "scripts create accounts one at a time", "UserImport"},
 	{api, "a lookup for a confirmation page or prompt", "AliasesTo NodeLoss UserInShard FindAccount"},
 	{api, "data for the console's overview; scripts use the metrics", "DiagnoseNode DiagnoseDomains StatsHistory"},
 	{api, "not built yet: reviving or purging a removed account", "UserRevive UserPurge"},

@@ -38,6 +38,9 @@ const (
 	UserBulk           Op[admin.BulkRequest, []admin.BulkOutcome]     = admin.UserBulk
 	UserInShard        Op[admin.ShardPage, []admin.User]              = admin.UserInShard
 	UserImport         Op[admin.ImportRequest, admin.ImportResult]    = admin.UserImport
+	UserInvite         Op[admin.InviteRequest, admin.Invitation]      = admin.UserInvite
+	UserInviteAll      Op[admin.InviteAllRequest, []admin.Invitation] = admin.UserInviteAll
+	UserUninvite       Op[admin.Name, admin.Done]                     = admin.UserUninvite
 	UserSessions       Op[admin.SessionsRequest, admin.Sessions]      = admin.UserSessions
 	UserLogout         Op[admin.Name, admin.Done]                     = admin.UserLogout
 	UserReview         Op[admin.Name, admin.Review]                   = admin.UserReview

@@ -45,6 +45,8 @@ func otherValue(s Setting, current json.RawMessage) json.RawMessage {
 	switch {
 	case s.Type.JSON == "integer":
 		return encode(decode[int64](current) + 1)
+	case s.Name == "webmail_url":
+		return encode("https://mail.example.org")
 	case s.Name == "time_zone":
 		return encode("Asia/Tokyo")
 	}

@@ -143,6 +143,8 @@ type User struct {
 	AppPasswords []string `json:"appPasswords,omitempty"` // names only; omitted in lists
 
 	Identities []Identity `json:"identities,omitempty"` // linked OpenID Connect users; omitted in lists
+
+	InvitationExpires time.Time `json:"invitation_expires,omitzero"` // zero unless it has an unused invitation; omitted in lists
 }
 
 // A Page requests part of a list that is sorted by name.
@@ -293,6 +295,7 @@ type Settings struct {
 
 	ClientHostname *string `json:"client_hostname,omitempty"` // the name that mail clients connect to; empty for each node's own
 	MTASTS         *string `json:"mta_sts,omitempty"`         // mode of the MTA-STS policy: testing, enforce or none
+	WebmailURL     *string `json:"webmail_url,omitempty"`     // the start of invitation links; empty to derive it from the listeners
 
 	TimeZone        *string `json:"time_zone,omitempty"`        // of dates in Sieve scripts: an IANA name or a POSIX TZ rule; empty for UTC
 	SieveExtensions string  `json:"sieve_extensions,omitempty"` // in a response: those that all nodes support, separated by spaces

@@ -55,6 +55,7 @@ const (
 	MethodLessons         = peer.FirstBulk + 9             // to a replica: see spam.Service.Serve
 	MethodSecure          = peer.FirstBulk + 10            // a step in securing an account; see node/internal/secure
 	MethodCompact         = peer.FirstBulk + 11            // starts, stops or shows the job of the node; see node/internal/compaction
+	MethodImportJob       = peer.FirstBulk + 12            // the state of an import; see node/internal/importjob
 )
 
 // Kinds of one-way peer messages.

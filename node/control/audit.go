@@ -215,7 +215,7 @@ func (s *Server) importedAddresses(r admin.ImportRequest) (list string) {
 // as passwords, keys and personal data, only the field name is logged.
 func isLoggable(field string) bool {
 	switch field {
-	case "name", "address", "targets", "domain", "selector", "node", "main", "by", "undo", "accept_loss", "finish",
+	case "name", "address", "addresses", "targets", "domain", "selector", "node", "main", "by", "undo", "accept_loss", "finish",
 		"id", "to", "forward", "list", "members_only",
 		"into", "folder", "since", "until", "dry_run", "senders", "list_id", "filing", "every", "at", "keep", "state", "run",
 		"remove_shares", "remove_tokens", "remove_second_factor",

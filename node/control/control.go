@@ -36,6 +36,7 @@ import (
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/compaction"
 	"github.com/covey-mail/covey/node/internal/dnscheck"
+	"github.com/covey-mail/covey/node/internal/importjob"
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/node/internal/secure"
 	"github.com/covey-mail/covey/node/internal/undelete"
@@ -66,6 +67,7 @@ type Config struct {
 	Mailboxes *mailbox.Service
 	Junk      *junk.Service
 	Queue     *delivery.Queue
+	Delivery  *delivery.Service
 	Record    *maillog.Log // the mail log
 	Logon     *logon.Service
 	History   *history.Log
@@ -129,6 +131,7 @@ type Server struct {
 	removals removals
 
 	compaction *compaction.Service
+	imports    *importjob.Runner
 
 	transfer   *transfer.Server
 	moving     sync.Map             // the progress (admin.Move) of each MoveUser, by address
@@ -158,6 +161,7 @@ func New(cfg Config) *Server {
 		DropMail: s.dropMail, DropSessions: s.dropEndedSessions, ReviewScheduled: s.reviewScheduled, IsExternal: s.isExternalAccount,
 	})
 	s.secure = newSecure(s)
+	s.imports = importjob.New(cfg.Folder.ID, s.peers)
 	s.compaction = compaction.New(compaction.Config{Local: cfg.Compaction, Self: cfg.Folder.ID, Peers: s.peers, Connected: cfg.Links.Connected, Logger: s.log})
 	s.transfer = transfer.NewServer(transfer.ServerConfig{Shards: cfg.Shards, Mailboxes: cfg.Mailboxes, ProposeAll: cfg.Shards.ProposeAll})
 	for m, f := range map[peer.Method]func(context.Context, covey.NodeID, []byte) ([]byte, error){

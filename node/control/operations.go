@@ -85,6 +85,7 @@ func (s *Server) addOperations() {
 	add(s, ops.OutgoingMail, changesOther, s.OutgoingPage, ownOutgoing)
 	add(s, ops.Trace, reads, s.Trace, ownTrace)
 	s.addSendingOperations()
+	s.addInvitationOperations()
 	s.addClusterOperations()
 
 	add(s, ops.RoleSet, changesDirectory, s.SetRole, nil)

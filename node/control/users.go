@@ -205,6 +205,11 @@ func (s *Server) userDetails(ctx context.Context, name string) (admin.User, erro
 	if u.Forward, err = s.describeForwarding(&a); err != nil {
 		return admin.User{}, err
 	}
+	invitation, err := s.cfg.Directory.Invitation(a.ID)
+	if err != nil {
+		return admin.User{}, err
+	}
+	u.InvitationExpires = invitation.Expires
 	if a.Migrating {
 		u.MigrationID = fmt.Sprintf("%x", a.SessionEpoch())
 	}

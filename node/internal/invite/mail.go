@@ -1,0 +1,82 @@
+package invite
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/charset"
+	"github.com/covey-mail/covey/internal/compose"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/outbound/mx"
+)
+
+// recipient parses the address to which an account's link is to be mailed, which may be empty. The
+// account is the zero value if it has yet to be created.
+func (s *Service) recipient(a directory.Account, text string, at site) (covey.Address, error) {
+	if text == "" {
+		return covey.Address{}, nil
+	}
+	to, err := covey.ParseAddress(text)
+	switch {
+	case err != nil:
+		return to, covey.Errorf(covey.Invalid, "cannot mail the link to %.100q: expected one email address", text)
+	case s.dir.Local(s.dir.DomainName(to.Domain)): // it could be a list, a shared mailbox, or the account itself
+		return to, covey.Errorf(covey.Invalid, "the link can be mailed only to an outside address, and %s is on this server", to)
+	case at.localOnly:
+		return to, covey.Errorf(covey.Conflict, "%s", localOnlyText)
+	case s.dir.SendHold(a.ID).Active():
+		return to, covey.Errorf(covey.Conflict, "the outbound mail of %s is on hold, so the link would not be sent; copy it instead", a.Address)
+	}
+	_, err = s.cfg.Delivery.Outside(a.ID, to, 0)
+	return to, err
+}
+
+// mailText has nothing that the administrator wrote, so that invitations are of no use for spam.
+const mailText = `Your administrator has invited you to choose the password of
+the email account %s.
+
+Open this link to choose it:
+
+%s
+
+The link works once, and expires on %s.
+Do not share it, because anyone who has it can set the password.
+
+If you did not expect this message, you can ignore it.
+`
+
+// mail queues the link as an automatic message of the account. Its envelope sender is null, because a
+// bounce would put the link in a mailbox.
+func (s *Service) mail(ctx context.Context, a directory.Account, to covey.Address, i admin.Invitation) error {
+	domain, err := mx.ASCII(a.Address.Domain)
+	if err != nil {
+		return err
+	}
+	if ascii, err := mx.ASCII(to.Domain); err == nil {
+		to.Domain = ascii
+	}
+	var b bytes.Buffer
+	w := compose.NewWriter(&b)
+	w.Field("From", "Mail administrator <postmaster@"+domain+">")
+	w.Field("To", "<"+to.String()+">")
+	w.Field("Subject", compose.EncodeText("Choose your password for "+i.Address))
+	w.Field("Date", time.Now().Format(time.RFC1123Z))
+	w.Field("Message-ID", "<"+rand.Text()+"@"+domain+">")
+	w.Field("Auto-Submitted", "auto-generated")
+	w.Field("MIME-Version", "1.0")
+	text := fmt.Sprintf(mailText, i.Address, i.URL, i.Expires.Format("2 January 2006 at 15:04 MST"))
+	w.Text("text/plain", strings.ReplaceAll(text, "\n", "\r\n"))
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	message := delivery.Answer{Account: a, To: to, Text: b.Bytes(), UTF8: !charset.IsASCII(to.String())}
+	rand.Read(message.Hash[:])
+	return s.cfg.Delivery.Answer(ctx, message)
+}

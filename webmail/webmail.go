@@ -87,6 +87,8 @@ type Config struct {
 	Sharing Sharing     // nil means that users cannot share their own mailboxes
 	Ready   func() bool // reports whether every node supports browser sessions; nil means yes
 
+	OpenInvite OpenInvite // nil means that there is no page for invitation links
+
 	Hostname  string          // used in Received fields; defaults to localhost
 	ClearText logon.ClearText // which clients may log in without TLS
 	HTTPS     int             // HTTPS port to which clients that need TLS are redirected; if 0, they are rejected
@@ -218,6 +220,12 @@ func New(cfg Config) (*Server, error) {
 		httpd.Route{Pattern: "GET /login", Handler: s.showLogin},
 		httpd.Route{Pattern: "POST /login", Handler: s.logIn},
 	)
+	if cfg.OpenInvite != nil {
+		s.http.Register(
+			httpd.Route{Pattern: "GET " + logon.InvitationPath, Handler: s.serveInvite},
+			httpd.Route{Pattern: "POST " + logon.InvitationPath, Handler: s.serveInvite},
+		)
+	}
 	if cfg.SSO != nil {
 		s.http.Register(
 			httpd.Route{Pattern: "GET " + sso.StartPath, Handler: s.startOIDC},

@@ -26,6 +26,9 @@ func (v *request) addAccount() error {
 	if err != nil {
 		return err
 	}
+	if v.checked("invite") {
+		return v.addInvitedAccount(v.newAddress(), quota)
+	}
 	password, generated := v.newPassword()
 	u, err := call(v, ops.UserAdd, admin.UserRequest{Address: v.newAddress(), Password: &password, Quota: &quota, Info: map[string]string{nameField: v.field("name")}})
 	if err != nil {

@@ -2,7 +2,6 @@ package console
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"net/http"
 	"strings"
@@ -50,10 +49,7 @@ type importRow struct {
 	Warnings []string // about a line that is imported
 }
 
-type importPage struct {
-	Preview *importPreview
-	Result  *admin.ImportResult
-}
+type importPage struct{ Preview *importPreview }
 
 func (v *request) showImport() error { return v.show("import", "Import accounts", importPage{}) }
 
@@ -195,14 +191,31 @@ func (v *request) importAccounts() error {
 	if err != nil {
 		return err
 	}
-	result, err := file.SendWith(v.ctx, func(_ context.Context, batch admin.ImportRequest) (admin.ImportResult, error) {
-		return call(v, ops.UserImport, batch)
-	}, func(admin.ImportResult) {})
-	if err != nil {
-		e := v.explain(err)
-		e.Text = "The import stopped after " + plural(result.Added+result.Updated+result.Same, "account") + ". " + e.Text + " It is safe to import the same file again."
-		return e
+	id, err := v.s.cfg.Control.StartImport(v.ctx, file)
+	if err == nil {
+		v.redirect(link("/accounts/import/status", "job", id))
 	}
-	result.Errors = result.Errors[:min(len(result.Errors), maxPreviewRows)]
-	return v.show("import", "Import accounts", importPage{Result: &result})
+	return err
+}
+
+// An importStatus is the data for the page of an import that has been started.
+type importStatus struct {
+	admin.ImportJob
+	ID   string
+	Lost string // why its state is unknown
+}
+
+// Done returns the number of lines that have been processed.
+func (s importStatus) Done() int {
+	return s.Result.Added + s.Result.Updated + s.Result.Same + s.Result.Failed
+}
+
+func (v *request) showImportStatus() (err error) {
+	page := importStatus{ID: v.field("job")}
+	if page.ImportJob, err = v.s.cfg.Control.ImportStatus(v.ctx, page.ID); admin.NotFound(err) {
+		page.Lost = "This import is no longer known, probably because the node that ran it has restarted. It may be incomplete."
+	} else if err != nil {
+		page.Lost = "The node that runs this import is not responding, so the import may have stopped."
+	}
+	return v.showLive("import-status", "Import accounts", page)
 }

@@ -55,5 +55,5 @@ func TestConsoleUntidyInput(t *testing.T) {
 	u.previewImport(export).expect(200, "0 accounts will be created", "will be kept", "!will be replaced", "Ignored columns: used_bytes, messages, created.")
 	u.previewImport("Email;Password;Quota (MB)\nnew@bücher.test;password;1,5\nsales@bücher.test;password;1\nodd@example.org;password;lots\nnone@example.org;;\nsum@example.org;5ebe2294ecd0e0f08eab7690d2a6ee69;\nx@nope.test;password;\n")
 	u.expect(200, "3 accounts will be created", "1 of them will have no password", "3 lines will be skipped", "1.5\u00a0MiB", "is an alias", "Quota ignored", "none@example.org")
-	u.post("/accounts/import", "file", u.hidden("file")).expect(200, "3 created", "without a password: 1", "3 rejected", "!covey alias", "!covey domain")
+	u.confirmImport().expect(200, "3 created", "without a password: 1", "3 rejected", "!covey alias", "!covey domain")
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -24,6 +25,7 @@ type userImportCmd struct {
 	DryRun   bool     `help:"Show how the file is parsed, with passwords hidden, and change nothing. Does not need a running node."`
 	Columns  []string `help:"The columns of the file, in order and separated by commas. Each is address, password, quota, name, first-name, last-name, active, disabled, status, hash-function, or - for a column to ignore." placeholder:"NAME"`
 	Encoding string   `help:"Encoding of the file, such as windows-1252, if it is not UTF-8 or UTF-16." placeholder:"NAME"`
+	Invite   string   `help:"Invite the accounts that have no password, and write their links to this new CSV file. This replaces their earlier links; see covey user invite." placeholder:"FILE"`
 }
 
 // Help implements kong.HelpProvider.
@@ -59,13 +61,23 @@ func (c *userImportCmd) Run(ctx context.Context, std stdio) error {
 		return err
 	}
 	defer client.Close()
+	var links *linkFile
+	if c.Invite != "" {
+		if links, err = createLinkFile(c.Invite); err != nil {
+			return err
+		}
+		defer links.close()
+	}
 	p := importProgress{std: std, terminal: isTerminal(std.err), total: list.Accounts, last: time.Now()}
 	total, err := list.Send(ctx, client, p.show)
 	p.clear()
 	if err != nil {
 		return fmt.Errorf("after %s: %w", plural(total.Added+total.Updated, "account"), err)
 	}
-	return c.report(std, total)
+	if links != nil {
+		err = links.write(ctx, std, client, list)
+	}
+	return errors.Join(c.report(std, total), err)
 }
 
 // A lineTally counts the lines that get the same warning.
@@ -146,8 +158,8 @@ func (c *userImportCmd) report(std stdio, total admin.ImportResult) error {
 		}
 	} else {
 		fmt.Fprintf(std.out, "%d added, %d updated, %d unchanged, %d rejected\n", total.Added, total.Updated, total.Same, total.Failed)
-		if total.NoPassword > 0 {
-			fmt.Fprintf(std.out, "%s created without a password; set one with `covey passwd`\n", plural(total.NoPassword, "account"))
+		if total.NoPassword > 0 && c.Invite == "" {
+			fmt.Fprintf(std.out, "%s created without a password; set one with `covey passwd`, or repeat the import with --invite\n", plural(total.NoPassword, "account"))
 		}
 		if total.Disabled > 0 {
 			fmt.Fprintf(std.out, "%s created disabled\n", plural(total.Disabled, "account"))

@@ -16,6 +16,7 @@ import (
 
 type userCmd struct {
 	Add      userAddCmd      `cmd:"" help:"Create an account. The command prompts for the password, or reads it from standard input."`
+	Invite   userInviteCmd   `cmd:"" help:"Print or mail a single-use link with which the owner of an account chooses its password. Creates the account if it does not exist."`
 	List     userListCmd     `cmd:"" help:"List accounts, or search them by name."`
 	Show     userShowCmd     `cmd:"" help:"Show one account."`
 	Set      userSetCmd      `cmd:"" help:"Change an account's quota, profile or login settings."`
@@ -212,6 +213,9 @@ func (c *userShowCmd) Run(ctx context.Context, io stdio) error {
 	}
 	if u.Forward != nil {
 		fmt.Fprintln(io.out, forwardText(u.Forward))
+	}
+	if !u.InvitationExpires.IsZero() {
+		fmt.Fprintln(io.out, "invitation: not used yet, expires", localTime(u.InvitationExpires))
 	}
 	if u.SecondFactor {
 		fmt.Fprintln(io.out, "two-factor authentication: on")

@@ -49,6 +49,8 @@ type account struct {
 	Blocked      string            `json:"blocked,omitempty" enum:"incomplete,password" doc:"Logins are blocked until securing the account completes, or until its password is changed in SQL or LDAP and it is unblocked."`
 	TwoFactor    bool              `json:"two_factor,omitempty" doc:"In lists, only with details."`
 	AppPasswords []string          `json:"app_passwords,omitempty" doc:"Their names. Not in lists."`
+
+	InvitationExpiresAt time.Time `json:"invitation_expires_at,omitzero" doc:"Present if the account has an unused invitation. Not in lists."`
 }
 
 type forwarding struct {
@@ -64,7 +66,7 @@ func accountOf(u admin.User) account {
 	a := account{
 		Address: u.Address, ID: uint64(u.ID), Shard: uint32(u.Shard), QuotaBytes: u.Quota, Disabled: u.Disabled, Migrating: u.Migrating,
 		Source: sources[u.Origin], Role: string(u.Role), CreatedAt: u.Created, Profile: u.Info, TwoFactor: u.SecondFactor, AppPasswords: u.AppPasswords,
-		Blocked: string(u.Blocked),
+		Blocked: string(u.Blocked), InvitationExpiresAt: u.InvitationExpires,
 	}
 	if u.Bytes >= 0 {
 		a.UsedBytes, a.Messages = &u.Bytes, &u.Messages

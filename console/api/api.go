@@ -78,6 +78,7 @@ func New(cfg Config) *Server {
 	s.document = sync.OnceValues(func() ([]byte, error) { return json.Marshal(s.huma.OpenAPI()) })
 	s.addDomains()
 	s.addAccounts()
+	s.addInvitations()
 	s.addRoles()
 	s.addSessions()
 	s.addSecure()

@@ -124,6 +124,7 @@ func (a *testAPI) requests() (list []testRequest) {
 	bodies := map[string]string{
 		"create_account":     `{"address":"new@rival.example","password":"a long password"}`,
 		"create_alias":       `{"address":"new@rival.example","targets":["ann@own.example"]}`,
+		"import_accounts":    `{"file":"Email,Name\nnew@rival.example,New\n"}`,
 		"move_account":       `{"shard":1}`,
 		"rename_account":     `{"address":"new@own.example"}`,
 		"set_password":       `{"password":"a long password"}`,

@@ -215,6 +215,7 @@ func TestAPIErrors(t *testing.T) {
 
 // apiBodies has a valid body for each operation that needs one. All concern example.org.
 var apiBodies = map[string]string{
+	"import_accounts": `{"file":"Email,Name\nimported@example.org,New\n"}`,
 	"change_accounts": `{"action":"disable","addresses":["u0@example.org"]}`,
 	"set_share":       `{"send_as":true}`,
 	"create_domain":   `{"name":"new.example"}`, "update_domain": `{"require_two_factor":true}`,

@@ -1,0 +1,44 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/covey-mail/covey/node/admin"
+)
+
+func TestUserInvite(t *testing.T) {
+	const ann, list = "ann@example.org", "Display name,User principal name\nBob Ito,bob@example.org\n"
+	t.Setenv("COVEY_NODE_DATA", serve(t))
+	ok(t, "", "domain", "add", "example.org")
+	links := filepath.Join(t.TempDir(), "links.csv")
+	if got := fails(t, list, "user", "import", "-", "--invite", links); !strings.Contains(got, "webmail_url") {
+		t.Errorf("without webmail: %s", got)
+	}
+	ok(t, "", "cluster", "set", "--webmail-url", "https://mail.example.org")
+	const link = `https://mail\.example\.org/invite\?token=\d+-[A-Z2-7]{26}`
+	ok(t, list, "user", "import", "-", "--invite", links)
+	fails(t, list, "user", "import", "-", "--invite", links)
+	text, _ := os.ReadFile(links)
+	if info, err := os.Stat(links); err != nil || info.Mode().Perm() != 0o600 || !regexp.MustCompile(`\r\nbob@example.org,Bob Ito,`+link+`,`).Match(text) {
+		t.Errorf("the file is %v, %v:\n%s", info, err, text)
+	}
+
+	if got := ok(t, "", "user", "invite", ann, "--name", "Ann", "--expires", "2d"); !regexp.MustCompile(`^` + link + `\n$`).MatchString(got) {
+		t.Errorf("output %q", got)
+	}
+	if u := decoded[admin.User](t, "", "user", "show", ann); u.Info["name"] != "Ann" || time.Until(u.InvitationExpires).Round(24*time.Hour) != 48*time.Hour {
+		t.Errorf("account %+v", u)
+	}
+	if got := ok(t, "", "user", "show", ann); !strings.Contains(got, "invitation: not used yet") {
+		t.Errorf("before canceling:\n%s", got)
+	}
+	ok(t, "", "user", "invite", ann, "--cancel")
+	if got := ok(t, "", "user", "show", ann); strings.Contains(got, "invitation") {
+		t.Errorf("after canceling:\n%s", got)
+	}
+}

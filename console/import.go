@@ -115,6 +115,10 @@ func (v *request) fillPreview(p *importPreview, file *userfile.File) error {
 				row.Warnings, row.Kept = append(row.Warnings, "The file marks this account as disabled, but it stays enabled."), true
 			}
 		}
+		if err == nil {
+			addr, _ := v.parseAddress(a.Address) // checkAddress has parsed it, and found it in the caller's domains
+			err = v.s.cfg.Control.CheckImportedSecret(v.ctx, addr, a.Name, a.Secret)
+		}
 		shown := p.New + p.Existing + p.Kept - p.Warned
 		switch {
 		case err != nil:

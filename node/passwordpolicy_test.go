@@ -30,6 +30,10 @@ func TestPasswordPolicyInTheConsole(t *testing.T) {
 	if u.post(reset).expect(200, "Give the user this password"); !regexp.MustCompile(`(\w{4}-){8}\w{4}`).MatchString(u.body) {
 		t.Errorf("the generated password is too short:\n%s", u.body)
 	}
+	const list = "Email,Password\nnew@example.org,sunshine1\n"
+	u.previewImport(list).expect(200, "1 account will be created")
+	call(t, n, ops.ClusterSet, admin.Settings{StrictPasswords: new(true)})
+	u.previewImport(list).expect(200, "1 line will be skipped", "The password is too short")
 	newConsoleUser(t, n).logIn("alice").expect(200, "Log out") // with a password of six characters
 }
 

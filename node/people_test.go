@@ -116,8 +116,8 @@ func TestBulkChangesHonorRoles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const outside = "you can manage only your own domains"
-	for i, want := range []string{outside, outside, outside, "only an operator can change an admin's account", ""} {
+	const outside = "You can manage only your own domains"
+	for i, want := range []string{outside, outside, outside, "Only an operator can change an admin's account", ""} {
 		if o := outcomes[i]; o.Error != want || o.OK != (want == "") {
 			t.Errorf("got %+v, want error %q", o, want)
 		}
@@ -137,7 +137,7 @@ func TestConsoleDomainMenus(t *testing.T) {
 	t.Parallel()
 	n, u := withConsole(t)
 	u.logIn("alice").post("/domains", "name", "a.example", "alias_of", "").expect(200, "a.example was added.")
-	u.post("/domains", "name", "b.example", "alias_of", "unknown.example").expect(422, "unknown.example")
+	u.post("/domains", "name", "b.example", "alias_of", "unknown.example").expect(404, "Unknown domain unknown.example")
 	u.post("/domains", "name", "b.example", "alias_of", "example.org").expect(200, "was added as an alias of example.org")
 	if got := n.engine.directory.AliasOf("b.example"); got != "example.org" {
 		t.Errorf("b.example is an alias of %q", got)

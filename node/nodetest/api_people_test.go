@@ -21,14 +21,11 @@ func TestAPIFindsAndChangesPeople(t *testing.T) {
 	}
 
 	other := c.Nodes()[2]
-	conn, err := other.Dial("pop3")
+	conn, err := other.Maildrop("u1@example.org")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if _, err := conn.Ask("USER u1@example.org", "PASS secret", "QUIT"); err != nil {
-		t.Fatal(err)
-	}
 	c.WaitFor("the login at another node is shown", func() bool {
 		return strings.Contains(op.want(200, "GET /accounts?search=u1", "").text, "last_login_at")
 	})

@@ -63,6 +63,7 @@ func (w *world) checkAccountLists() {
 			return call(w, ops.UserList, admin.Page{After: last.Address, Limit: limit})
 		}))
 	}
+	w.checkSearch(current)
 	var byShard []string
 	for shard := covey.ShardID(1); shard <= shards; shard++ {
 		byShard = append(byShard, pages(w, "accounts of a shard", userRow, func(last admin.User) []admin.User {

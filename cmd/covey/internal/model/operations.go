@@ -51,6 +51,7 @@ func operations() []operation {
 		{"disable", 2, access, quick, params{aPerson}, (*world).disableAccount},
 		{"enable", 2, access, needsShards, params{aPerson}, (*world).enableAccount},
 		{"remove", 4, accounts | recovery, quick, params{aPerson, oneOf("keep-aliases", "keep-aliases", "with-aliases")}, (*world).removeAccount},
+		{"bulk", 1, references | access, quick, params{oneOf("disable", "remove"), aPerson, anybody}, (*world).changeAccounts},
 		{"purge", 1, 0, quick, params{aPerson}, (*world).purgeAccount},
 		{"revive", 2, references | queues, quick, params{aRemovedPerson, aFreeAddress}, (*world).reviveAccount},
 

@@ -212,21 +212,21 @@ func TestWebSharingPage(t *testing.T) {
 }
 
 func TestWebSharedNamesColleague(t *testing.T) {
-	const label = "Sent by <bdi>alice@example.org</bdi>"
+	const label = "Answered by <bdi>alice@example.org</bdi>"
 	n, alice, bob := sharedByBob(t, admin.Share{SendAs: true})
 	question := alice.get(inBobs+"/").link(t, "/message")
 	f := alice.get(alice.get(question).link(t, "answer=reply")).form(t, "subject")
 	alice.upload(inBobs+"/save", f)
-	alice.get(question).without(t, "Sent by")
+	alice.get(question).without(t, "Answered by")
 	alice.upload(inBobs+"/send", f).expect(t, "Sent to ")
 	alice.get(question).expect(t, label)
 	bob.get(bob.get("/").link(t, "/message")).expect(t, label)
-	received := alice.get(alice.get("/").link(t, "/message")).without(t, "Sent by")
+	received := alice.get(alice.get("/").link(t, "/message")).without(t, "Answered by")
 	alice.get(received.link(t, "/source")).without(t, "Covey-Draft")
 
 	// The same header field proves nothing in a message that arrives by SMTP.
 	sent := bob.get("/source?folder=Sent&uid=1")
 	sendAs(t, n, "client.example.net", "carol@example.net", strings.Replace(sent.text, "Message-ID: <", "Message-ID: <forged", 1))
 	alice.get("/source?folder=INBOX&uid=2").expect(t, "Covey-Draft")
-	alice.get("/message?folder=INBOX&uid=2").expect(t, "Printer").without(t, "Sent by")
+	alice.get("/message?folder=INBOX&uid=2").expect(t, "Printer").without(t, "Answered by")
 }

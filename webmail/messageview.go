@@ -38,7 +38,8 @@ type messageView struct {
 	subject    string
 	Origin     origin
 	From       person
-	Colleague  person         // the delegate who sent the message from this mailbox, if any
+	Colleague  person         // the delegate who sent it, if any; not labeled "Sent by", which any Sender field can cause
+	Reply      bool           // the message answers another
 	Recipients string         // one-line summary of the recipients
 	Fields     []addressField // all address fields in full
 	Date       time.Time
@@ -275,7 +276,7 @@ func (p *threadRenderer) fill(out *messageView, msg *brief, required bool) error
 		decision := inbound.ReadReport(prefix).Decision
 		out.SpamReason, out.MailingList = spamReason(decision, out.Spam), spamHandler{p.v}.offeredList(decision, header)
 		if out.Draft == "" {
-			out.Colleague = colleagueOf(header, prefix)
+			out.Colleague, out.Reply = colleagueOf(header, prefix), h.InReplyTo != ""
 		}
 	}
 	out.Fields, out.Recipients = addressFields(h)

@@ -99,7 +99,7 @@ func TestSharedMailbox(t *testing.T) {
 	open(t, alice, inbox+"?folder=Sent")
 	wantSubjects(t, alice, "Re: Printer is on fire")
 	open(t, alice, link(t, alice, "Printer"))
-	shown(t, alice, "Sent by alice@example.org")
+	shown(t, alice, "Answered by alice@example.org")
 	rules(t, alice, "sent by a colleague")
 
 	// The mailbox leaves the sidebar of an open page.

@@ -7,6 +7,7 @@ import (
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
@@ -57,6 +58,12 @@ func TestTouch(t *testing.T) {
 	ctx := browser(t)
 	at := filled(t)
 	logIn(t, ctx, at, "ann@example.org")
+	// On a busy machine any touch may last as long as a long press, so its timer runs only when the test wants one.
+	do(t, ctx, chromedp.Func(func(ctx context.Context, tab *chromedp.Target) error {
+		const source = `{const real=setTimeout;window.setTimeout=(f,ms,...a)=>ms===500&&!window.holding?0:real(f,ms,...a)}`
+		_, err := cdp.Call(ctx, tab, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: source})
+		return err
+	}))
 	do(t, ctx, chromedp.EmulateViewport(390, 700, chromedp.EmulateMobile, chromedp.EmulateTouch), chromedp.Navigate(at))
 	f := &finger{t: t, ctx: ctx}
 	lunch, keys := rowWith("Lunch?"), rowWith("Keys for the cellar")
@@ -86,8 +93,10 @@ func TestTouch(t *testing.T) {
 	f.up()
 	until(t, ctx, `!`+keys+`&&`+text("moved to Trash"))
 
+	script(t, ctx, `window.holding=true`)
 	f.down(lunch)
 	until(t, ctx, selected+`===1`)
+	script(t, ctx, `window.holding=false`)
 	f.up()
 	f.down(rowWith("New harvest")).up()
 	until(t, ctx, selected+`===2`)

@@ -9,9 +9,9 @@ func TestThemeOfMessage(t *testing.T) {
 	for html, want := range map[string]string{
 		`<p>Yes.</p><blockquote style="border-left:1px solid #ccc">No?</blockquote>`:                  themeStyle,
 		`<p style="color:inherit;background:transparent">color:red`:                                   themeStyle,
-		`<div style="color: rgb(0, 0, 0); background-color:#FFF">x`:                                   darkStyle,
-		`<font color="#888888">x</font><p style="color:windowtext !important">`:                       darkStyle,
-		`<style>a:link, span.MsoHyperlink{color:#0563C1}</style><body link=blue><a style=color:blue>`: darkStyle,
+		`<div style="color: rgb(0, 0, 0); background-color:#FFF">x`:                                   neutralStyle,
+		`<font color="#888888">x</font><p style="color:windowtext !important">`:                       neutralStyle,
+		`<style>a:link, span.MsoHyperlink{color:#0563C1}</style><body link=blue><a style=color:blue>`: neutralStyle,
 		`<p style="color:#c00">x`:                                          "",
 		`<font color=red>x`:                                                "",
 		`<body text=navy>x`:                                                "",

@@ -40,6 +40,10 @@ const darkStyle = `html{background:#e0e5e3;filter:invert(1) hue-rotate(180deg)}i
 // ownDarkStyle is the dark mode style for a message that has its own dark styles. It inverts nothing.
 const ownDarkStyle = `html{color-scheme:dark}`
 
+// neutralStyle is the dark mode style for black on white. Blending turns a white background into that of
+// the page, where inverting alone would make it black.
+const neutralStyle = darkStyle + `body{mix-blend-mode:darken}`
+
 // themeStyle is the dark mode style for a message without any colors. Images keep a white background,
 // because a transparent logo or formula is usually drawn in black.
 const themeStyle = ownDarkStyle + `a:any-link{color:#72c4ad}.covey-signature{color:#9ca8a2}.covey-quote>summary{background:#2b3330;color:#e3e8e5}` +
@@ -91,6 +95,8 @@ func Frame(dst io.Writer, s *Shown, src message.Source, o Options) (Report, erro
 			style = ownDarkStyle
 		case b.report.colors == uncolored:
 			style = themeStyle
+		case b.report.colors == neutral:
+			style = neutralStyle
 		}
 		if o.Dark != Always {
 			style = "@media(prefers-color-scheme:dark){" + style + "}"

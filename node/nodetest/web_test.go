@@ -11,16 +11,6 @@ import (
 	"github.com/covey-mail/covey/node"
 )
 
-// web returns where browsers reach a node.
-func (n *Node) web() string {
-	for _, l := range n.running().Listening() {
-		if l.Service == "http" {
-			return "http://" + l.Address
-		}
-	}
-	return ""
-}
-
 // A page hears of new mail through a node that does not have the mail, and goes on hearing of it
 // when the node dies that has it.
 func TestPageOutlivesLeader(t *testing.T) {

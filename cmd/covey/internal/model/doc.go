@@ -18,6 +18,6 @@
 // valid too, and a failing sequence can be shortened by leaving steps out. To add an operation, write
 // a method that performs it and updates the model, and add a row to the table in operations.go.
 //
-// The package does not cover the web front ends, external account sources, quotas, or crashes in the
+// The package does not cover the web front ends other than for snoozing, external account sources, quotas, or crashes in the
 // middle of an operation. The chaos tests cover crashes.
 package model

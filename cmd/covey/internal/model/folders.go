@@ -84,6 +84,7 @@ func (w *world) withMessage(args []string, fn func(*person, *mailclient.Conn, st
 	c := w.mustLogin("imap", p)
 	defer c.Close()
 	w.imap(c, "SELECT "+s.folder)
+	p.snoozed = slices.DeleteFunc(p.snoozed, func(other item) bool { return other == it })
 	fn(p, c, s)
 	return true
 }

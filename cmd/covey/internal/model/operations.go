@@ -81,9 +81,12 @@ func operations() []operation {
 		{"remote", 1, queues, needsShards, params{oneOf("accepts", "rejects", "rejects")}, (*world).endDeferral},
 		{"append", 1, recovery, needsShards, params{aPerson, aNewMessage, oneOf("plain", "no-id"), oneOf("once", "twice")}, (*world).appendMessage},
 		{"file", 1, recovery, needsShards, params{aPerson, anOwnMessage}, (*world).fileMessage},
+		{"snooze", 2, recovery, needsShards, params{aPerson, anOwnMessage}, (*world).snooze},
+		{"wake", 2, recovery, needsShards, params{aPerson}, (*world).wake},
 		{"delete", 3, recovery, needsShards, params{aPerson, anOwnMessage, oneOf("directly", "through-trash")}, (*world).deleteMessage},
 
 		{"undelete", 3, recovery | references, needsShards, params{aPersonWithDeleted}, (*world).undelete},
+		{"undelete-to-inbox", 1, recovery, needsShards, params{aPersonWithDeleted}, (*world).undeleteToInbox},
 		{"undelete-into", 2, recovery, needsShards, params{aPersonWithDeleted, aPerson}, (*world).undeleteInto},
 		{"purge-deleted", 1, 0, needsShards, params{aPerson}, (*world).purgeDeleted},
 		{"compact", 1, recovery, needsShards, params{oneOf("plain", "erase")}, (*world).compact},

@@ -20,6 +20,7 @@ type person struct {
 
 	mail       mailbox
 	hasDeleted bool
+	snoozed    []item // and not moved or deleted since
 	waiting    []item // copies that are queued for the person's shard
 	sessions   []session
 

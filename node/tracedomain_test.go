@@ -26,7 +26,7 @@ func TestTraceByDomainWithSubjects(t *testing.T) {
 	call(t, n, ops.AliasAdd, admin.Alias{Address: "it@example.org", Targets: []string{bobAddr}})
 	mail := func(from, to, id string) {
 		dial(t, n, "smtp").say("EHLO client.example.net", "250 ", "MAIL FROM:<"+from+">", "250", "RCPT TO:<"+to+">", "250", "DATA", "354",
-			"Message-ID: <"+id+"@ids.test>\r\nSubject: =?utf-8?q?Pl=C3=A4ne=0A"+id+"?=\r\n\r\nbody\r\n.", "250", "QUIT", "221")
+			"Message-ID: <"+id+"@ids.test>\r\nSubject: =?utf-8?q?Pl=C3=A4ne_=0A"+id+"?=\r\n\r\nbody\r\n.", "250", "QUIT", "221")
 	}
 	mail("carol@Shop.test", aliceAddr, "early")
 	call(t, n, ops.ClusterSet, admin.Settings{TraceSubjects: new(true)})

@@ -81,6 +81,8 @@ func pastTense(verb string) string {
 		return verb
 	case "log", "stop":
 		return verb + verb[len(verb)-1:] + "ed"
+	case "choose":
+		return "chose"
 	case "give":
 		return "gave"
 	case "hold":

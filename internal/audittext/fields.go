@@ -36,7 +36,7 @@ func details(fields map[string]string) (list []string) {
 func unloggedLabel(field string) string {
 	return map[string]string{
 		"password": "with a password", "hash": "with a password hash", "info": "name or profile", "client_secret": "new client secret",
-		"target": "new destination", "reason": "with a reason",
+		"target": "new destination", "reason": "with a reason", "reply": "with an automatic reply",
 	}[field]
 }
 

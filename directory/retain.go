@@ -163,8 +163,12 @@ func (s *Service) RetainAccount(ctx context.Context, addr covey.Address) (Retain
 }
 
 // PurgeAccount ends the retention of an account. Its mail is deleted later; see Drops. It returns
-// NotFound if the account has been purged or revived since r was read.
+// NotFound if the account has been purged or revived since r was read, and ErrCopying while its mail is
+// being copied.
 func (s *Service) PurgeAccount(ctx context.Context, r Retained) (Drop, error) {
+	if err := s.CheckNotCopying(r.ID); err != nil {
+		return Drop{}, err
+	}
 	return resultOf[Drop](ctx, s, PurgeAccount{Account: r.ID, RemovedBy: r.Removed})
 }
 

@@ -27,6 +27,7 @@ import (
 const (
 	FiltersKey  = "filters"
 	VacationKey = "vacation"
+	LeavingKey  = "leaving" // a Vacation that an administrator has written for a disabled account; since directory.LevelPeople
 )
 
 // Limits on filters. Lengths are in bytes.

@@ -336,6 +336,9 @@ func (m *merge) mergeRecords(ctx context.Context) error {
 		if sievestore.Owns(r) {
 			return scripts.Add(r)
 		}
+		if r.Kind == storage.FilterRecord && r.Key == rules.LeavingKey { // it would tell people that a colleague or a successor has left
+			return nil
+		}
 		if !slices.Contains(mergedKinds, r.Kind) || existing[recordKey{r.Kind, r.Key}] || expired(r, now) {
 			return nil
 		}

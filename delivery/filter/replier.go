@@ -246,19 +246,20 @@ func (p *Replier) reply(ctx context.Context, id covey.ShardID, r storage.Reader,
 	if p.cfg.Now().Before(p.unreachable[dest]) {
 		return false, errUnreachable
 	}
-	owner, err := p.cfg.Sender(ctx, pending.Account)
+	account, key, err := p.replyOwner(ctx, r, pending)
 	if errors.Is(err, covey.Denied) {
 		p.cfg.Logger.Info("no vacation reply", "shard", uint32(id), "account", uint64(pending.Account), "to", sender.String(), "err", err)
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
-	account := owner.Account
 	var d *draft
 	if pending.Value[0] == pendingScripted {
 		d, err = p.draftScripted(ctx, account, &scripted)
-	} else {
-		d, err = p.draftVacation(ctx, id, r, pending, sender)
+	} else if record, readErr := r.Record(pending.Account, storage.FilterRecord, key); readErr == nil {
+		d, err = p.draftVacation(ctx, id, record.Value, pending, sender)
+	} else if !errors.Is(readErr, covey.NotFound) { // otherwise the reply has been turned off
+		err = readErr
 	}
 	if d == nil || err != nil {
 		return false, err
@@ -280,15 +281,9 @@ func pendingHash(kind string, id covey.ShardID, pending storage.Owed) [sha256.Si
 	return sha256.Sum256(fmt.Appendf(nil, "%s %d %d %d", kind, id, pending.Account, pending.Version))
 }
 
-// draftVacation returns the reply from the webmail setting, or nil.
-func (p *Replier) draftVacation(ctx context.Context, id covey.ShardID, r storage.Reader, pending storage.Owed, sender covey.Address) (*draft, error) {
-	record, err := r.Record(pending.Account, storage.FilterRecord, rules.VacationKey)
-	if errors.Is(err, covey.NotFound) { // the vacation reply has been turned off
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	vacation, err := rules.DecodeVacation(record.Value)
+// draftVacation returns the reply from an encoded rules.Vacation, or nil.
+func (p *Replier) draftVacation(ctx context.Context, id covey.ShardID, setting []byte, pending storage.Owed, sender covey.Address) (*draft, error) {
+	vacation, err := rules.DecodeVacation(setting)
 	if err != nil || !vacation.On {
 		return nil, err
 	}

@@ -69,6 +69,7 @@ func (x *run) apply() {
 		},
 	}
 	switch {
+	case x.applyLeaving():
 	case x.set.script != nil && x.m.hasActions:
 		x.applyScript(c)
 	case x.decision.Junk: // simple rules would let spam out of Junk, and have never seen it

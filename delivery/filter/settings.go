@@ -26,7 +26,7 @@ const (
 const compileBytes = 32 << 20
 
 // maxFilterRecords is the number of keys that an account's FilterRecords can have.
-const maxFilterRecords = 3
+const maxFilterRecords = 4
 
 // maxReloads limits how often the settings are read while the user keeps replacing the script.
 const maxReloads = 4
@@ -36,6 +36,7 @@ type settings struct {
 	stamp    uint64 // see storage.Reader.FilterStamp
 	rules    rules.Set
 	vacation rules.Vacation
+	leaving  rules.Vacation
 	script   *sievestore.Script // nil unless a script is active, which then replaces the rules
 }
 
@@ -73,6 +74,8 @@ func (s *Sorter) loadSettings(r storage.Reader, account covey.AccountID) (*setti
 			set.rules, decodeErr = rules.Decode(record.Value)
 		case rules.VacationKey:
 			set.vacation, decodeErr = rules.DecodeVacation(record.Value)
+		case rules.LeavingKey:
+			set.leaving, decodeErr = rules.DecodeVacation(record.Value)
 		case sievestore.ActiveKey:
 			var script sievestore.Script
 			if script, decodeErr = sievestore.Decode(record.Value); decodeErr == nil {

@@ -88,6 +88,7 @@ var layers = map[string]int{
 	"node/internal/peers":      10,
 	"node/internal/dnscheck":   11,
 	"node/internal/undelete":   11,
+	"node/internal/mailcopy":   11,
 	"node/internal/secure":     11,
 	"node/internal/compaction": 11,
 	"node/internal/invite":     11,

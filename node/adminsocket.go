@@ -42,6 +42,7 @@ func (n *Node) startAdmin(context.Context) error {
 	n.background.Go(func() { n.control.RunCompactions(n.work) })
 	n.background.Go(func() { n.control.RunImports(n.work) })
 	n.background.Go(func() { n.control.Mover().Run(n.work) })
+	n.background.Go(func() { n.control.RunMailCopies(n.work) })
 	n.background.Go(func() { n.control.FinishRemovals(n.work) })
 	n.background.Go(func() { n.control.WatchClocks(n.work) })
 	n.background.Go(func() { backups.Run(n.work, ctxtime.Tick(n.work, time.Second)) })

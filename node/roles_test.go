@@ -378,6 +378,13 @@ func (f *tenants) protectionCases() map[string][]roleCase {
 		admin.UserSecure: append(
 			requests[admin.SecureRequest, admin.Secured]{n}.deny(admin.SecureRequest{Address: bobAddr, RemoveShares: true}, admin.SecureRequest{Address: aliceAddr, RemoveTokens: true}),
 			named[admin.Secured](f, func(s string) admin.SecureRequest { return admin.SecureRequest{Address: s} }, "renamed@example.org", foreign, admins)...),
+		admin.UserLeaving: named[admin.Leaving](f, name, bobAddr, foreign, admins),
+		admin.UserLeave: append(
+			requests[admin.LeaveRequest, admin.MailCopy]{n}.deny(
+				admin.LeaveRequest{Address: aliceAddr, CopyTo: rivalUser}, admin.LeaveRequest{Address: aliceAddr, CopyTo: boss},
+				admin.LeaveRequest{Address: aliceAddr, Forward: &[]string{rivalUser}}, admin.LeaveRequest{Address: aliceAddr, RemoveTokens: true}),
+			named[admin.MailCopy](f, func(s string) admin.LeaveRequest { return admin.LeaveRequest{Address: s, Cancel: true} }, bobAddr, foreign, admins)...),
+		admin.UserCopy:    named[admin.MailCopy](f, name, "held@example.org", foreign, byID),
 		admin.UserUnblock: named[admin.Unblocked](f, func(s string) admin.UnblockRequest { return admin.UnblockRequest{Address: s} }, bobAddr, foreign, admins),
 	}
 }
@@ -392,6 +399,7 @@ func TestRoles(t *testing.T) {
 		call(t, f.n, ops.SendingSetLimits, admin.SendLimitsRequest{Name: domain, Daily: new(5000)})
 		servertest.WaitFor(t, "the notice is recorded", func() bool { return f.n.engine.directory.SendHold(u.ID).Notified })
 	}
+	awaitMailCopy(t, f.n, call(t, f.n, ops.UserLeave, admin.LeaveRequest{Address: "held@example.org", CopyTo: "held@" + rival}))
 	call(t, f.n, ops.AliasAdd, admin.Alias{Address: "spare-alias@example.org", Targets: []string{aliceAddr}})
 	call(t, f.n, ops.ClusterSet, admin.Settings{WebmailURL: new("https://mail.example.org")})
 	domainAdmin, readOnly := f.as(admin.DomainAdmin, "example.org"), f.as(admin.ReadOnly)
@@ -506,6 +514,7 @@ func (f *tenants) checkReadOnly(ctx context.Context) {
 		admin.DiagnoseDomains, admin.StatsHistory, admin.NodeHealth, admin.JunkExceptions, admin.JunkList, admin.KeyList, admin.QueueList, admin.RoleList, admin.SpamStatus, admin.Trace,
 		admin.FindAccount, admin.UserList, admin.UserSearch, admin.UserRemoved, admin.UserSessions, admin.UserShares, admin.UserShow,
 		admin.SendingHeld, admin.SendingLimits, admin.SendingShow,
+		admin.UserCopy,
 	}
 	for _, name := range f.n.control.Operations() {
 		if f.n.control.May(control.CallerOf(ctx), name) && !slices.Contains(want, name) {

@@ -82,6 +82,7 @@ func New(cfg Config) *Server {
 	s.addRoles()
 	s.addSessions()
 	s.addSecure()
+	s.addLeaving()
 	s.addShares()
 	s.addExceptions()
 	s.addAliases()

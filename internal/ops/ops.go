@@ -45,6 +45,9 @@ const (
 	UserLogout         Op[admin.Name, admin.Done]                     = admin.UserLogout
 	UserReview         Op[admin.Name, admin.Review]                   = admin.UserReview
 	UserSecure         Op[admin.SecureRequest, admin.Secured]         = admin.UserSecure
+	UserLeaving        Op[admin.Name, admin.Leaving]                  = admin.UserLeaving
+	UserLeave          Op[admin.LeaveRequest, admin.MailCopy]         = admin.UserLeave
+	UserCopy           Op[admin.Name, admin.MailCopy]                 = admin.UserCopy
 	UserUnblock        Op[admin.UnblockRequest, admin.Unblocked]      = admin.UserUnblock
 	UserShare          Op[admin.Share, admin.Share]                   = admin.UserShare
 	UserUnshare        Op[admin.UnshareRequest, admin.Done]           = admin.UserUnshare

@@ -37,6 +37,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/compaction"
 	"github.com/covey-mail/covey/node/internal/dnscheck"
 	"github.com/covey-mail/covey/node/internal/importjob"
+	"github.com/covey-mail/covey/node/internal/mailcopy"
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/node/internal/secure"
 	"github.com/covey-mail/covey/node/internal/undelete"
@@ -132,6 +133,7 @@ type Server struct {
 
 	compaction *compaction.Service
 	imports    *importjob.Runner
+	mailCopies *mailcopy.Service
 
 	transfer   *transfer.Server
 	moving     sync.Map             // the progress (admin.Move) of each MoveUser, by address
@@ -160,8 +162,8 @@ func New(cfg Config) *Server {
 		Directory: cfg.Directory, Transfer: s.Transfer, Logger: s.log,
 		DropMail: s.dropMail, DropSessions: s.dropEndedSessions, ReviewScheduled: s.reviewScheduled, IsExternal: s.isExternalAccount,
 	})
-	s.secure = newSecure(s)
 	s.imports = importjob.New(cfg.Folder.ID, s.peers)
+	s.secure, s.mailCopies = newSecure(s), newMailCopies(s)
 	s.compaction = compaction.New(compaction.Config{Local: cfg.Compaction, Self: cfg.Folder.ID, Peers: s.peers, Connected: cfg.Links.Connected, Logger: s.log})
 	s.transfer = transfer.NewServer(transfer.ServerConfig{Shards: cfg.Shards, Mailboxes: cfg.Mailboxes, ProposeAll: cfg.Shards.ProposeAll})
 	for m, f := range map[peer.Method]func(context.Context, covey.NodeID, []byte) ([]byte, error){

@@ -93,6 +93,9 @@ func (s *Server) handOverHere(ctx context.Context, a directory.Account) error {
 			return err
 		}
 	}
+	if err := s.endLeaving(ctx, a); err != nil {
+		return err
+	}
 	if err := s.scheduled().CancelAll(ctx, a); err != nil {
 		return err
 	}

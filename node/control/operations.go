@@ -86,6 +86,7 @@ func (s *Server) addOperations() {
 	add(s, ops.Trace, reads, s.Trace, ownTrace)
 	s.addSendingOperations()
 	s.addInvitationOperations()
+	s.addLeavingOperations()
 	s.addClusterOperations()
 
 	add(s, ops.RoleSet, changesDirectory, s.SetRole, nil)

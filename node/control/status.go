@@ -67,6 +67,7 @@ func (s *Server) Status(ctx context.Context, _ admin.Empty) (admin.Status, error
 	s.addWarnings(&status, pair)
 	s.addSendingStatus(&status)
 	s.addBlockStatus(&status)
+	s.addCopyStatus(ctx, &status)
 	addPostmasterWarning(&status)
 	if s.cfg.Warnings != nil {
 		for _, f := range s.cfg.Warnings() {

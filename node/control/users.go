@@ -157,6 +157,8 @@ func (s *Server) endSessionsBeforeEnabling(ctx context.Context, addr covey.Addre
 	}
 	if a, err := s.cfg.Directory.Lookup(ctx, addr); err != nil || !a.Disabled {
 		return nil // SetAccount reports the error
+	} else if err := s.endLeaving(ctx, a); err != nil {
+		return err
 	}
 	return s.endBrowserSessions(ctx, addr)
 }

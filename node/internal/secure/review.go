@@ -89,15 +89,15 @@ func (s *Service) settings(ctx context.Context, c directory.Credentials) (list [
 	if s.dir.IsAdmin(c.ID) {
 		add(admin.SettingAccess, "is an administrator; check the audit log for its changes", time.Time{})
 	}
-	for _, t := range s.tokens(ctx, c.Account) {
+	for _, t := range s.CreatedTokens(ctx, c.Account) {
 		list = append(list, admin.AccountSetting{Kind: admin.SettingToken, Detail: t.Name + " (" + string(t.Role) + ")", Off: t.Expired, Changed: t.Created})
 	}
 	stored, err := s.callLeader(ctx, c.Account, request{})
 	return append(list, stored...), cmp.Or(passwordsErr, err)
 }
 
-// tokens returns the API tokens that an account has created. A token records only its creator's address.
-func (s *Service) tokens(ctx context.Context, a directory.Account) []admin.Token {
+// CreatedTokens returns the API tokens that an account has created. A token records only its creator's address.
+func (s *Service) CreatedTokens(ctx context.Context, a directory.Account) []admin.Token {
 	return slices.DeleteFunc(s.cfg.Tokens(ctx), func(t admin.Token) bool {
 		return t.CreatedVia != viaConsole || t.CreatedBy != a.Address.String() || t.Created.Before(a.Created)
 	})

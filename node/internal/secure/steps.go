@@ -142,7 +142,7 @@ func (r *run) endSessions(ctx context.Context, c directory.Credentials) (result,
 }
 
 func (r *run) removeTokens(ctx context.Context, c directory.Credentials) (result, error) {
-	tokens := r.tokens(ctx, c.Account)
+	tokens := r.CreatedTokens(ctx, c.Account)
 	if !r.req.RemoveTokens {
 		return notRequested(admin.SettingToken, len(tokens)), nil
 	}

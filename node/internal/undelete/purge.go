@@ -21,6 +21,9 @@ func (s *Service) RemoveUser(ctx context.Context, name string) (admin.Removed, e
 	case s.cfg.Directory.Settings().KeepDeleted == 0:
 		return s.purgeCurrent(ctx, a)
 	}
+	if err := s.cfg.Directory.CheckNotCopying(a.ID); err != nil {
+		return admin.Removed{}, err
+	}
 	r, err := s.cfg.Directory.RetainAccount(ctx, a.Address)
 	if err != nil {
 		return admin.Removed{}, err
@@ -44,6 +47,9 @@ func (s *Service) PurgeUser(ctx context.Context, name string) (admin.Removed, er
 }
 
 func (s *Service) purgeCurrent(ctx context.Context, a directory.Account) (admin.Removed, error) {
+	if err := s.cfg.Directory.CheckNotCopying(a.ID); err != nil {
+		return admin.Removed{}, err
+	}
 	d, err := s.cfg.Directory.RemoveAccount(ctx, a.Address)
 	if err != nil {
 		return admin.Removed{}, err
@@ -86,8 +92,8 @@ func (s *Service) expireRetained(ctx context.Context, now time.Time) error {
 		if now.Before(s.DescribeRetained(r).KeptUntil) {
 			break
 		}
-		if _, err := s.cfg.Directory.PurgeAccount(ctx, r); errors.Is(err, covey.NotFound) {
-			continue // revived or purged meanwhile
+		if _, err := s.cfg.Directory.PurgeAccount(ctx, r); errors.Is(err, covey.NotFound) || errors.Is(err, directory.ErrCopying) {
+			continue // revived or purged meanwhile, or still needed
 		} else if err != nil {
 			return err
 		}

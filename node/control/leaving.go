@@ -1,0 +1,203 @@
+package control
+
+// This file shows what someone who leaves has, and the progress of the copy of their mail.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/rules"
+	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/transfer"
+)
+
+// leavingTimeout limits the wait for the account's shard, without which the rest is still shown.
+const leavingTimeout = 5 * time.Second
+
+func (s *Server) leaving(ctx context.Context, name string) (l admin.Leaving, err error) {
+	review, err := s.secure.Review(ctx, name)
+	if err != nil {
+		return l, err
+	}
+	if l.Account, err = s.userDetails(ctx, review.Address); err != nil {
+		return l, err
+	}
+	a, err := s.cfg.Directory.ByID(ctx, l.Account.ID)
+	if err != nil {
+		return l, err
+	}
+	if l.Settings, err = s.memberships(ctx, a); err != nil {
+		return l, err
+	}
+	if l.Copy, err = s.mailCopy(ctx, idName(a.ID)); err != nil && !errors.Is(err, covey.NotFound) {
+		return l, err
+	}
+	// The review describes the role and the access to other mailboxes less precisely.
+	l.Settings = append(l.Settings, slices.DeleteFunc(review.Settings, func(s admin.AccountSetting) bool { return s.Kind == admin.SettingAccess })...)
+
+	ctx, cancel := context.WithTimeout(ctx, leavingTimeout)
+	defer cancel()
+	scheduled, scheduledErr := s.scheduledMail(ctx, a)
+	l.Settings, l.Problem = append(l.Settings, scheduled...), review.Problem
+	if l.Reply, err = s.leavingReply(ctx, a); cmp.Or(scheduledErr, err) != nil {
+		l.Problem = cmp.Or(l.Problem, "the account's mailbox is unavailable")
+	}
+	return l, nil
+}
+
+// memberships lists an account's role, its lists, and the mailboxes that are shared with it.
+func (s *Server) memberships(ctx context.Context, a directory.Account) ([]admin.AccountSetting, error) {
+	list := []admin.AccountSetting{}
+	add := func(kind admin.SettingKind, detail string) {
+		list = append(list, admin.AccountSetting{Kind: kind, Detail: detail})
+	}
+	if g := s.cfg.Directory.Role(a.ID); g.Role != directory.NoRole {
+		add(admin.SettingRole, strings.TrimSuffix(string(roleNames[g.Role])+" of "+strings.Join(g.Domains, ", "), " of "))
+	}
+	aliases, aliasesErr := s.AliasesTo(ctx, a.Address.String())
+	for _, alias := range aliases {
+		isOther := func(t string) bool { return !slices.Contains(alias.Matching, t) && !slices.Contains(alias.Missing, t) }
+		if len(alias.Matching) > 0 && !slices.ContainsFunc(alias.Targets, isOther) {
+			alias.Address += " (reaches nobody else)"
+		}
+		add(admin.SettingList, alias.Address)
+	}
+	shares, err := s.Shares(ctx, a.Address.String())
+	for _, share := range shares {
+		if share.Delegate == a.Address.String() {
+			rights := map[bool]string{false: "full access", true: "read-only access"}[share.ReadOnly]
+			add(admin.SettingAccess, rights+" to the mailbox of "+share.Address+map[bool]string{true: ", and can send as it"}[share.SendAs])
+		}
+	}
+	return list, cmp.Or(aliasesErr, err)
+}
+
+// scheduledMail lists the account's messages whose time has not come, or that are held.
+func (s *Server) scheduledMail(ctx context.Context, a directory.Account) (list []admin.AccountSetting, _ error) {
+	const maxListed = 100
+	more := 0
+	err := transfer.NewClient(s.Transfer).Outgoing(ctx, a.Shard, func(m *storage.OutgoingMessage) error {
+		switch {
+		case m.Account != a.ID || m.NotBefore.IsZero() || len(m.Recipients) == 0 || (&storage.Letter{OutgoingMessage: *m}).Begun():
+		case len(list) == maxListed:
+			more++
+		default:
+			to := m.Recipients[0].Address
+			if n := len(m.Recipients) - 1; n > 0 {
+				to += fmt.Sprintf(" and %d more", n)
+			}
+			list = append(list, admin.AccountSetting{
+				Kind: admin.SettingScheduled, Detail: "to " + to + ", due " + m.NotBefore.UTC().Format("2006-01-02 15:04 MST"), Off: m.Recipients[0].Held, Changed: m.Time,
+			})
+		}
+		return nil
+	})
+	if more > 0 {
+		list = append(list, admin.AccountSetting{Kind: admin.SettingScheduled, Detail: fmt.Sprintf("and %d more", more)})
+	}
+	return list, err
+}
+
+func (s *Server) leavingReply(ctx context.Context, a directory.Account) (text string, _ error) {
+	err := transfer.NewClient(s.Transfer).Records(ctx, transfer.Account{ID: a.ID, Shard: a.Shard}, func(r storage.Record) error {
+		if r.Kind != storage.FilterRecord || r.Key != rules.LeavingKey {
+			return nil
+		}
+		v, err := rules.DecodeVacation(r.Value)
+		text = v.Text
+		return err
+	})
+	return text, err
+}
+
+// copyStates is indexed by directory.CopyState.
+var copyStates = []admin.CopyState{admin.CopyWaiting, admin.CopyComparing, admin.CopyCopying, admin.CopyVerified, admin.CopyRemoved, admin.CopyFailed}
+
+// mailCopy describes the copy of an account's mail. With id:N, it also works after the account is gone.
+func (s *Server) mailCopy(ctx context.Context, name string) (admin.MailCopy, error) {
+	digits, byID := strings.CutPrefix(name, "id:")
+	id, err := strconv.ParseUint(digits, 10, 63)
+	if !byID || err != nil || id == 0 {
+		a, retained, err := s.undelete.Lookup(ctx, name)
+		if err != nil {
+			return admin.MailCopy{}, err
+		}
+		if id = uint64(a.ID); id == 0 {
+			id = uint64(retained[0].ID)
+		}
+	}
+	_ = s.catchUp(ctx) // without a quorum, show what this node has
+	c, err := s.cfg.Directory.MailCopyOf(covey.AccountID(id))
+	if err != nil {
+		return admin.MailCopy{}, err
+	}
+	to, err := s.cfg.Directory.ByID(ctx, c.To)
+	desc := admin.MailCopy{
+		Account: c.From, Address: c.Folder, To: to.Address.String(), Folder: c.Folder, Remove: c.Remove,
+		State: copyStates[c.State], Problem: c.Problem, Messages: c.Messages, Bytes: c.Bytes, Done: min(max(c.Done, 0), c.Messages), Updated: c.Updated,
+	}
+	if from, err := s.cfg.Directory.ByID(ctx, c.From); err == nil {
+		if desc.Address = from.Address.String(); c.State == directory.CopyRemoved { // it has been recovered
+			desc.State, desc.Remove = admin.CopyVerified, false
+		}
+	}
+	return desc, err
+}
+
+// addCopyStatus reports the copies that have failed, because nobody may be watching them.
+func (s *Server) addCopyStatus(ctx context.Context, status *admin.Status) {
+	copies, _ := s.cfg.Directory.MailCopies() // the shard list reports a failed directory
+	for _, c := range copies {
+		if from, err := s.cfg.Directory.ByID(ctx, c.From); err == nil && c.State == directory.CopyFailed {
+			f := admin.Finding{
+				Check: "accounts", Status: admin.FindingProblem, Code: admin.CodeCopyFailed,
+				Message: "the mail of " + from.Address.String() + " could not be copied to a colleague", Fix: "see `covey user leave " + from.Address.String() + "`",
+			}
+			status.Warnings, status.Problems = append(status.Warnings, f), append(status.Problems, f.Line())
+			return
+		}
+	}
+}
+
+func showOwnLeaver(ctx context.Context, d *scope, r admin.Name, op Operation[admin.Name, admin.Leaving]) (admin.Leaving, error) {
+	l, err := checking[admin.Leaving]((*scope).changeLogin, nameOf)(ctx, d, r, op)
+	l.Settings = slices.DeleteFunc(l.Settings, func(s admin.AccountSetting) bool {
+		return s.Kind == admin.SettingList && d.redact(s.Detail) != s.Detail
+	})
+	review := d.review(admin.Review{Settings: l.Settings, Problem: l.Problem})
+	l.Account, l.Settings, l.Problem, l.Copy = d.user(l.Account), review.Settings, review.Problem, d.mailCopy(l.Copy)
+	l.Reply = d.redact(l.Reply)
+	return l, err
+}
+
+func ownMailCopy(ctx context.Context, d *scope, r admin.Name, op Operation[admin.Name, admin.MailCopy]) (admin.MailCopy, error) {
+	if !strings.HasPrefix(r.Name, "id:") {
+		c, err := checking[admin.MailCopy]((*scope).account, nameOf)(ctx, d, r, op)
+		return d.mailCopy(c), err
+	}
+	c, err := op(ctx, r) // the account may be purged, so only the copy tells whose it was
+	if errors.Is(err, covey.NotFound) {
+		err = cmp.Or(d.account(ctx, r.Name), err)
+	} else if err == nil && !d.ownedAt(c.Address, c.Updated) {
+		err = errOutside
+	}
+	return d.mailCopy(c), err
+}
+
+// mailCopy hides a colleague in another domain, whom an operator may have chosen.
+func (d *scope) mailCopy(c admin.MailCopy) admin.MailCopy {
+	if c.To != "" && !d.ownsAddress(c.To) {
+		c.To = "an account in another domain"
+	}
+	c.Folder, c.Problem = d.redact(c.Folder), d.redact(c.Problem)
+	return c
+}

@@ -77,7 +77,7 @@ func (w *world) enableAccount(args []string) bool {
 		w.checkMailboxes()
 	}
 	call(w, ops.UserSet, admin.UserRequest{Address: p.address, Disabled: new(false)})
-	p.disabled = false
+	p.disabled, p.farewell = false, false
 	for _, m := range p.withheld {
 		w.allowReply(p, m)
 	}

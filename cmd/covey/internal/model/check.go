@@ -27,7 +27,7 @@ func (w *world) checkMailbox(p *person) []stored {
 	if !p.readable() || w.degraded() || len(w.scheduled) > 0 {
 		return nil
 	}
-	list := w.read(p)
+	list := slices.DeleteFunc(w.read(p), func(s stored) bool { return w.isFarewell(p.name, s.item) })
 	counts := make(map[item]int)
 	for _, s := range list {
 		counts[s.item]++
@@ -57,6 +57,9 @@ func (w *world) checkRemote() {
 	for _, m := range w.remote.Mails() {
 		for _, to := range m.To {
 			d := delivery{inBrackets(to), identify(string(m.Data))}
+			if w.isFarewell(d.to, d.item) {
+				continue
+			}
 			counts[d]++
 			w.remoteMailbox(d.to).at(d.item)
 		}

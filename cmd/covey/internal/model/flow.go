@@ -12,6 +12,7 @@ type message struct {
 	sender         *person // nil for a remote sender
 	delegate       *person // who sent it in the sender's name, if anybody
 	spam           bool
+	farewell       bool // it may have reached someone who has left
 	unacknowledged bool // it was deferred after DATA, and so may or may not have been stored
 
 	purged bool // a copy or report may have been purged with an account before anybody saw it
@@ -152,6 +153,9 @@ func (f *flow) store(kind itemKind, p *person) {
 }
 
 func (f *flow) vacation(p *person) {
+	if p.farewell {
+		f.m.farewell, f.w.farewells = true, true
+	}
 	switch {
 	case !p.script.vacation || f.m.sender != nil:
 	case p.readable():

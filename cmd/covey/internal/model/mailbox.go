@@ -21,6 +21,7 @@ const (
 	original itemKind = "message"
 	report   itemKind = "report on"
 	reply    itemKind = "vacation reply to"
+	farewell itemKind = "administrator's reply to"
 )
 
 func (it item) String() string {
@@ -42,6 +43,8 @@ func identify(text string) item {
 	header, _, _ := strings.Cut(text, "\r\n\r\n")
 	if m := vacationMark.FindStringSubmatch(text); m != nil {
 		it.kind, it.author = reply, m[1]
+	} else if strings.Contains(text, farewellMark) {
+		it.kind = farewell
 	} else if strings.Contains(header, "multipart/report") {
 		it.kind = report
 	}

@@ -52,6 +52,8 @@ func operations() []operation {
 		{"enable", 2, access, needsShards, params{aPerson}, (*world).enableAccount},
 		{"remove", 4, accounts | recovery, quick, params{aPerson, oneOf("keep-aliases", "keep-aliases", "with-aliases")}, (*world).removeAccount},
 		{"bulk", 1, references | access, quick, params{oneOf("disable", "remove"), aPerson, anybody}, (*world).changeAccounts},
+		{"farewell", 1, access, needsShards, params{aPerson}, (*world).setFarewell},
+		{"hand-over", 2, recovery, needsShards, params{aPerson, aPerson, oneOf("keep", "remove")}, (*world).handOver},
 		{"purge", 1, 0, quick, params{aPerson}, (*world).purgeAccount},
 		{"revive", 2, references | queues, quick, params{aRemovedPerson, aFreeAddress}, (*world).reviveAccount},
 

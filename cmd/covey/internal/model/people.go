@@ -24,6 +24,10 @@ type person struct {
 	waiting    []item // copies that are queued for the person's shard
 	sessions   []session
 
+	farewell  bool            // the administrator's reply is set
+	copiedTo  covey.AccountID // the colleague of the last hand-over
+	handOvers int             // how often that colleague has changed
+
 	held     []scheduled // became due while the account was disabled
 	withheld []*message  // arrived while the account was disabled, and so must not have a reply yet
 }

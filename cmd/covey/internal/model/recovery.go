@@ -31,7 +31,7 @@ type backedUp struct {
 func (w *world) twice(p *person, recover, update func()) {
 	contents := func() string {
 		if !p.readable() {
-			if len(w.stranded) > 0 { // mail may arrive at any time
+			if len(w.stranded) > 0 || w.farewells { // mail may arrive at any time
 				return ""
 			}
 			return fmt.Sprint(call(w, ops.UserShow, admin.Name{Name: p.address}).Messages, " messages")

@@ -45,6 +45,7 @@ type world struct {
 	messages    map[string]*message
 	remoteMail  map[string]mailbox
 	obligations []obligation
+	farewells   bool     // a reply for someone who has left may arrive at any time
 	deferred    []func() // each routes a copy that remoteDefers has deferred, once it stops deferring
 	scheduled   []scheduled
 	waiting     []func() // each routes a message that may wait for a shard, by the state after every step

@@ -69,6 +69,11 @@ func (v *request) leave() error {
 		return err
 	}
 	back := leavingURL(account.Address, account.ID)
+	for _, field := range []string{"forward", "colleague"} {
+		if asked, err := v.pick(field, back); asked || err != nil {
+			return err
+		}
+	}
 	req := admin.LeaveRequest{
 		Address: account.Address, Disable: v.checked("disable"), RemoveTokens: v.checked("tokens"), CopyTo: v.field("colleague"), Remove: v.checked("remove"),
 	}

@@ -71,6 +71,10 @@ func (s *Server) memberships(ctx context.Context, a directory.Account) ([]admin.
 		}
 		add(admin.SettingList, alias.Address)
 	}
+	everyone, everyoneErr := s.cfg.Directory.ListsOfEveryone(a.Address.Domain)
+	for _, addr := range everyone {
+		add(admin.SettingList, aliasName(addr)+" (everyone in the domain, except for disabled accounts)")
+	}
 	shares, err := s.Shares(ctx, a.Address.String())
 	for _, share := range shares {
 		if share.Delegate == a.Address.String() {
@@ -78,7 +82,7 @@ func (s *Server) memberships(ctx context.Context, a directory.Account) ([]admin.
 			add(admin.SettingAccess, rights+" to the mailbox of "+share.Address+map[bool]string{true: ", and can send as it"}[share.SendAs])
 		}
 	}
-	return list, cmp.Or(aliasesErr, err)
+	return list, cmp.Or(aliasesErr, everyoneErr, err)
 }
 
 // scheduledMail lists the account's messages whose time has not come, or that are held.

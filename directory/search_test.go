@@ -83,6 +83,20 @@ func TestSearchAccounts(t *testing.T) {
 	}
 }
 
+func TestSearchShowsTwoFactor(t *testing.T) {
+	s := directorytest.New(t)
+	for local, kind := range map[string]directory.AuthenticatorKind{"ann": directory.SecondFactor, "bob": directory.AppPassword} {
+		a := directorytest.Add(t, s, local+"@example.org", "")
+		if err := s.SetAuthenticator(t.Context(), directory.SetAuthenticator{Account: a.ID, Authenticator: directory.Authenticator{Kind: kind, Value: []byte{1}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	found, err := s.SearchAccounts(t.Context(), directory.Search{})
+	if m := found.Matches; err != nil || len(m) != 2 || !m[0].TwoFactor || m[1].TwoFactor {
+		t.Errorf("got %+v, %v; want two-factor authentication only for ann", m, err)
+	}
+}
+
 func TestSearchStaysInItsDomains(t *testing.T) {
 	s := withPeople(t)
 	for _, tt := range []struct {

@@ -366,7 +366,7 @@ func (f *tenants) protectionCases() map[string][]roleCase {
 		admin.UserSearch: slices.Concat(search.allow(aliceAddr, admin.SearchRequest{Logins: true}, admin.SearchRequest{Text: "a", Domains: []string{rival}}),
 			search.allow(`"users":[]`, admin.SearchRequest{Text: "ann"}, admin.SearchRequest{Text: rival}, admin.SearchRequest{After: "z@example.org"})),
 		// The outcomes repeat the addresses, so TestBulkChangesHonorRoles has those of the other domain.
-		admin.UserBulk: requests[admin.BulkRequest, []admin.BulkOutcome]{n}.allow("only an operator", admin.BulkRequest{Action: admin.BulkRemove, Accounts: []admin.BulkAccount{{Address: boss}}}),
+		admin.UserBulk: requests[admin.BulkRequest, []admin.BulkOutcome]{n}.allow("Only an operator", admin.BulkRequest{Action: admin.BulkRemove, Accounts: []admin.BulkAccount{{Address: boss}}}),
 
 		admin.UserReview: named[admin.Review](f, name, bobAddr, foreign, admins),
 		admin.UserInvite: named[admin.Invitation](f, func(s string) admin.InviteRequest { return admin.InviteRequest{Address: s} }, "invited@example.org", foreign, admins),

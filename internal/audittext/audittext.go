@@ -81,8 +81,6 @@ func pastTense(verb string) string {
 		return verb
 	case "log", "stop":
 		return verb + verb[len(verb)-1:] + "ed"
-	case "choose":
-		return "chose"
 	case "give":
 		return "gave"
 	case "hold":

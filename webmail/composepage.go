@@ -173,13 +173,23 @@ func (v composeHandler) completePage(page *composePage, ask string) {
 	page.ShowCc = page.Cc+page.Bcc != ""
 	page.Senders, page.Signatures = v.senders(page.From)
 	plain := v.preferences().Plain
-	page.Formatting = !plain && (page.New || strings.TrimSpace(page.Text) == "") // a draft stays in the editor that it was written in
+	// A draft stays in the editor that it was written in.
+	page.Formatting = !plain && (page.New || strings.TrimSpace(page.Text) == "") && (page.HTML != "" || fitsFormatting(page.Text))
 	if plain && page.New && page.HTML != "" {
 		page.TextMode = true
 	}
 	page.From = cmp.Or(page.From, page.Senders[0].From)
 	page.Version = v.submission().NextVersion(v.r.Context(), &page.Fields)
 	page.MaxFileBytes = (v.s.cfg.MaxMessageBytes - textAllowance) / 78 * 57 // base64 encodes 57 bytes as a 78-byte line
+}
+
+// fitsFormatting reports whether a plain text, once the editor has made it HTML, leaves room for an answer.
+func fitsFormatting(text string) bool {
+	size := len(text)
+	for s, markup := range map[string]int{"\n": len("<div><br></div>"), "  ": 10, "\t": 23, "&": 4, "<": 3, ">": 3} {
+		size += markup * strings.Count(text, s)
+	}
+	return size <= submission.MaxHTML*3/4
 }
 
 // serveImage serves an inline image of a draft to the editor.

@@ -132,6 +132,8 @@ func TestChoiceOfEditor(t *testing.T) {
 	s.shows("/write", " data-formatting")
 	s.shows("/write?answer=reply&folder=INBOX&uid=1", " data-formatting")
 	s.shows("/write?draft=1", "- data-formatting")
+	s.keep("INBOX", "From: bob@example.net\n\n"+strings.Repeat("a\n", 45_000)) // too long as HTML
+	s.shows("/write?answer=reply&folder=INBOX&uid=2", "- data-formatting")
 	s.shows(forward, `-<div class="rich" hidden></div>`)
 
 	s.do("/settings/mail", url.Values{"undo": {"0"}, "plain": {"1"}})

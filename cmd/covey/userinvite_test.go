@@ -21,14 +21,16 @@ func TestUserInvite(t *testing.T) {
 	}
 	ok(t, "", "cluster", "set", "--webmail-url", "https://mail.example.org")
 	const link = `https://mail\.example\.org/invite\?token=\d+-[A-Z2-7]{26}`
-	ok(t, list, "user", "import", "-", "--invite", links)
+	if got := covey(t, list, "user", "import", "-", "--invite", links); !strings.Contains(got.err, "1 invitation link written") {
+		t.Errorf("import: %+v", got)
+	}
 	fails(t, list, "user", "import", "-", "--invite", links)
 	text, _ := os.ReadFile(links)
 	if info, err := os.Stat(links); err != nil || info.Mode().Perm() != 0o600 || !regexp.MustCompile(`\r\nbob@example.org,Bob Ito,`+link+`,`).Match(text) {
 		t.Errorf("the file is %v, %v:\n%s", info, err, text)
 	}
 
-	if got := ok(t, "", "user", "invite", ann, "--name", "Ann", "--expires", "2d"); !regexp.MustCompile(`^` + link + `\n$`).MatchString(got) {
+	if got := covey(t, "", "user", "invite", ann, "--name", "Ann", "--expires", "2d").out; !regexp.MustCompile(`^` + link + `\n$`).MatchString(got) {
 		t.Errorf("output %q", got)
 	}
 	if u := decoded[admin.User](t, "", "user", "show", ann); u.Info["name"] != "Ann" || time.Until(u.InvitationExpires).Round(24*time.Hour) != 48*time.Hour {

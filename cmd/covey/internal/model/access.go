@@ -104,6 +104,9 @@ func (w *world) share(args []string) bool {
 		return false
 	}
 	call(w, ops.UserShare, admin.Share{Address: owner.address, Delegate: delegate.address, SendAs: true})
+	if !w.shares[[2]*person{owner, delegate}] {
+		delegate.invitation.valid = false
+	}
 	w.shares[[2]*person{owner, delegate}] = true
 	return true
 }
@@ -154,6 +157,6 @@ func (w *world) setRole(args []string) bool {
 		req.Domains = []string{domainOf(p.address)}
 	}
 	call(w, ops.RoleSet, req)
-	p.role = role
+	p.role, p.invitation.valid = role, false
 	return true
 }

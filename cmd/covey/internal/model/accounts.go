@@ -14,15 +14,19 @@ import (
 
 func idName(id covey.AccountID) string { return fmt.Sprintf("id:%d", id) }
 
+// cheapHash returns an imported hash, which is cheap to verify.
+func cheapHash(password string) string {
+	const salt = "saltsalt"
+	sum := sha256.Sum256([]byte(password + salt))
+	return "{SSHA256}" + base64.StdEncoding.EncodeToString(append(sum[:], salt...))
+}
+
 // addAccount is "add PERSON ADDRESS".
 func (w *world) addAccount(args []string) bool {
 	if w.person(args[0]) != nil || !w.freeForAccount(args[1]) {
 		return false
 	}
-	const salt = "saltsalt"
-	sum := sha256.Sum256([]byte(args[0] + salt)) // an imported hash, which is cheap to verify
-	hash := "{SSHA256}" + base64.StdEncoding.EncodeToString(append(sum[:], salt...))
-	u := call(w, ops.UserAdd, admin.UserRequest{Address: args[1], Hash: &hash})
+	u := call(w, ops.UserAdd, admin.UserRequest{Address: args[1], Hash: new(cheapHash(args[0]))})
 	p := &person{name: args[0], id: u.ID, shard: u.Shard, mail: make(mailbox)}
 	w.people = append(w.people, p)
 	w.activate(p, args[1])
@@ -51,6 +55,7 @@ func (w *world) renameAccount(args []string) bool {
 	}
 	w.aliases[p.address] = &alias{address: p.address, targets: []reference{{written: to, person: p}}}
 	w.activate(p, to)
+	p.invitation.valid = false
 	return true
 }
 
@@ -61,7 +66,7 @@ func (w *world) disableAccount(args []string) bool {
 		return false
 	}
 	call(w, ops.UserSet, admin.UserRequest{Address: p.address, Disabled: new(true)})
-	p.disabled = true
+	p.disabled, p.invitation.valid = true, false
 	w.checkSessionsEnd(p)
 	return true
 }
@@ -137,7 +142,7 @@ func (w *world) purgeAccount(args []string) bool {
 
 // deactivate ends what a person loses with their account, and does not get back with it.
 func (w *world) deactivate(p *person, state accountState) {
-	p.state, p.role = state, ""
+	p.state, p.role, p.invitation.valid = state, "", false
 	maps.DeleteFunc(w.shares, func(pair [2]*person, _ bool) bool { return pair[0] == p || pair[1] == p })
 	for _, s := range slices.Concat(w.scheduled, p.held) {
 		if s.message.sender == p { // it returns to Drafts

@@ -71,6 +71,8 @@ func operations() []operation {
 		{"share", 2, access, quick, params{aPerson, aPerson}, (*world).share},
 		{"unshare", 1, 0, quick, params{anOwner, aDelegate}, (*world).unshare},
 		{"role", 1, access, quick, params{aPerson, oneOf("operator", "domain-admin", "read-only", "none")}, (*world).setRole},
+		{"invite", 1, access, quick, params{aPerson}, (*world).invite},
+		{"accept", 1, access, needsShards, params{anybody}, (*world).acceptInvitation},
 		{"login", 1, access, slow, params{aPerson, oneOf("imap", "submission")}, (*world).openSession},
 		{"open-shared", 1, access, slow, params{anOwner, aDelegate}, (*world).openShared},
 

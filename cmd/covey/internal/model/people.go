@@ -23,6 +23,7 @@ type person struct {
 	snoozed    []item // and not moved or deleted since
 	waiting    []item // copies that are queued for the person's shard
 	sessions   []session
+	invitation invitation
 
 	farewell  bool            // the administrator's reply is set
 	copiedTo  covey.AccountID // the colleague of the last hand-over

@@ -203,6 +203,7 @@ func (w *world) restoreCluster([]string) bool {
 	w.cluster.Settle()
 	w.covey("queue", "release", "--all")
 	for _, p := range w.people {
+		p.invitation.valid = false
 		if p.forgetDeleted(); p.state != purged { // backups have neither deleted mail nor the outcome of moves
 			p.shard = w.find(p).Shard
 		}

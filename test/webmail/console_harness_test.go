@@ -63,6 +63,7 @@ func newAdminConsoleOf(t *testing.T, nodes int) *adminConsole {
 	c.Cluster = nodetest.Started(t, nodes, nodetest.Options{Configure: func(cfg *node.Config) {
 		number++
 		cfg.Node.Hostname, cfg.Listen.Console = fmt.Sprintf("mx%d.example.org", number), []string{servertest.Address(t)}
+		cfg.Listen.HTTP = []string{servertest.Address(t)}
 		cfg.Outbound = node.OutboundConfig{
 			Resolver: []string{c.dns.Addr()}, Port: int(at.Port()), Allow: []string{"127.0.0.0/8"}, Source: []string{fmt.Sprintf("127.0.8.%d", number)},
 		}

@@ -46,6 +46,7 @@ var gaps = []struct {
 	{api, "not built yet: reviving or purging a removed account", "UserRevive UserPurge"},
 
 	{console, "the alias form replaces all members at once", "AliasMembersAdd AliasMembersRemove"},
+	{console, "reached through control.StartImport, which runs it in the background", "UserImport"},
 	{console, "not built yet: importing a DKIM key, and moving an account", "KeyImport UserMove"},
 }
 

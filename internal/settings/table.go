@@ -121,10 +121,6 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 		Help:  "Host name that mail clients are told to use, which should resolve to all nodes; empty for each node's own name.",
 		store: stored(d.ClientHostname, d.SetClientHostname),
 	}, {
-		Name: "webmail_url", Label: "Webmail URL", Group: accounts, Type: text("URL"), Level: directory.LevelPeople,
-		Help:  "Address of webmail in invitation links, such as https://mail.example.org; empty to use the host name for mail clients and the HTTPS port.",
-		store: stored(d.WebmailURL, d.SetWebmailURL),
-	}, {
 		Name: "mta_sts", Label: "MTA-STS mode", Group: public, Type: text("MODE", "testing", "enforce", "none"), Default: "testing", Level: directory.LevelInbound, Warning: newPolicy,
 		Help:  "Mode of the MTA-STS policy for your domains: testing, enforce or none.",
 		store: stored(d.MTASTS, d.SetMTASTS),
@@ -162,6 +158,10 @@ func (s Store) securitySettings() []Setting {
 			}
 			return d.DisableTraceSubjects(ctx)
 		}),
+	}, {
+		Name: "webmail_url", Label: "Webmail URL", Group: "Accounts", Type: text("URL"), Level: directory.LevelPeople,
+		Help:  "Address of webmail in invitation links, such as https://mail.example.org; empty to use the host name for mail clients and the HTTPS port.",
+		store: stored(d.WebmailURL, d.SetWebmailURL),
 	}}
 }
 

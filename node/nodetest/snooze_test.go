@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -18,8 +19,7 @@ func TestSnoozeOutlivesLeader(t *testing.T) {
 	_, others := leaderOf(t, c, user)
 	n := others[0]
 	for uid, subject := range []string{"returns", "filed"} {
-		n.send(t, user, subject)
-		if err := n.Snooze(user, "secret", "INBOX", covey.UID(uid+1)); err != nil {
+		if err := errors.Join(n.Send(user, subject), n.Snooze(user, "secret", "INBOX", covey.UID(uid+1))); err != nil {
 			t.Fatal(err)
 		}
 	}

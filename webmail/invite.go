@@ -53,7 +53,7 @@ func (s *Server) serveInvite(w http.ResponseWriter, r *http.Request) {
 	case kind == covey.Denied:
 		status, page = http.StatusNotFound, invitePage{}
 	case kind == covey.Invalid:
-		status, page.Reason = http.StatusUnprocessableEntity, "Your password was not set, because "+covey.BoundOf(err, "it contains invalid characters")+"."
+		status, page.Reason = http.StatusUnprocessableEntity, covey.BoundOf(err, "The password contains invalid characters")+"."
 	case kind == covey.Limit:
 		status, page.Reason = http.StatusTooManyRequests, "Too many attempts. Try again in a minute."
 	case kind == covey.Unknown:

@@ -248,6 +248,7 @@ func (c *adminConsole) visitOtherPages() {
 	c.shows("1 account will be created", "1 existing account will be replaced", "Unknown domain unknown.example")
 	c.look("import")
 	c.click("Import")
+	until(c.t, c.ctx, `document.body.innerText.includes("The import is complete")`)
 	c.shows("1 created, 1 updated, 0 unchanged, 1 rejected")
 
 	c.visit("/tokens")

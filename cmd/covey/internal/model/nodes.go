@@ -69,7 +69,7 @@ func (w *world) startCluster(nodes, replicas int) {
 	w.cluster = nodetest.New(w.t, nodetest.Options{Shards: shards, Replicas: replicas, Configure: func(cfg *node.Config) {
 		cfg.Outbound = node.OutboundConfig{Resolver: []string{dns.Addr()}, Port: int(at.Port()), Allow: []string{"127.0.0.0/8"}, Unsigned: true, DANE: "off"}
 		cfg.Listen.ManageSieve = []string{servertest.Address(w.t)}
-		cfg.Listen.HTTP = []string{"127.0.0.1:0"}
+		cfg.Listen.HTTP = []string{servertest.Address(w.t)}
 		cfg.Listen.POP3, cfg.Listen.LMTP, cfg.Listen.Metrics = nil, nil, nil
 		cfg.Limits.Memory = 1 << 30
 		cfg.Logger = nil

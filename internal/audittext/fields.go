@@ -90,6 +90,8 @@ func formatValue(field, value string) string {
 		return t.UTC().Format("2 Jan 2006, 15:04 UTC")
 	}
 	switch {
+	case field == "accounts": // of an import
+		return strings.ReplaceAll(value, " ", ", ")
 	case value == "true":
 		return "yes"
 	case value == "false":

@@ -46,13 +46,8 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 		store:       batched(func() int64 { return inSeconds(d.Settings().KeepDeleted) }, func(n int64) { batch.KeepDeleted = new(fromSeconds(n)) }),
 	}, {
 		Name: "compression", Label: "Compress stored mail", Group: "Disk space", Type: onOff(), Default: "on", Level: directory.LevelCompression,
-		Help: "Compress the log in the background. Older releases cannot read the result. While this is off, compaction and erasure write mail back uncompressed, so an erasure grows the log to its uncompressed size.",
-		store: stored(d.Compression, func(ctx context.Context, on bool) error {
-			if on {
-				return d.EnableCompression(ctx)
-			}
-			return d.DisableCompression(ctx)
-		}),
+		Help:  "Compress the log in the background. Older releases cannot read the result. While this is off, compaction and erasure write mail back uncompressed, so an erasure grows the log to its uncompressed size.",
+		store: switched(d.Compression, d.EnableCompression, d.DisableCompression),
 	}, {
 		Name: "admin_two_factor", Label: "Two-factor authentication for administrators", Group: accounts, Type: onOff(), Default: "off", Level: directory.LevelAdmin,
 		Help:    "Require two-factor authentication for accounts that have a role. Their mail clients then need app passwords.",
@@ -62,13 +57,8 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 		}),
 	}, {
 		Name: "user_forwarding", Label: "Forwarding by users", Group: accounts, Type: onOff(), Default: "on", Level: directory.LevelInbound,
-		Help: "Let users forward their own mail in webmail. Turning this off also suspends the forwarding that they have set up.",
-		store: stored(d.UserForwarding, func(ctx context.Context, on bool) error {
-			if on {
-				return d.AllowUserForwarding(ctx)
-			}
-			return d.ForbidUserForwarding(ctx)
-		}),
+		Help:  "Let users forward their own mail in webmail. Turning this off also suspends the forwarding that they have set up.",
+		store: switched(d.UserForwarding, d.AllowUserForwarding, d.ForbidUserForwarding),
 	}, {
 		Name: "junk_filing", Label: "File spam in Junk", Group: incoming, Type: onOff(), Default: "on", Level: directory.LevelInbound,
 		Help: "File spam in Junk (on), or only add a header to it (off).",
@@ -81,13 +71,8 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 			func(ctx context.Context, on bool) error { return d.SetJunk(ctx, directory.SetJunk{Expiry: &on}) }),
 	}, {
 		Name: "spam_signals", Label: "Spam signals", Group: incoming, Type: onOff(), Default: "on", Level: directory.LevelProtection,
-		Help: "Treat mail as spam if several signals agree, such as no reverse DNS, an invalid HELO name and failed SPF.",
-		store: stored(d.SpamSignals, func(ctx context.Context, on bool) error {
-			if on {
-				return d.EnableSpamSignals(ctx)
-			}
-			return d.DisableSpamSignals(ctx)
-		}),
+		Help:  "Treat mail as spam if several signals agree, such as no reverse DNS, an invalid HELO name and failed SPF.",
+		store: switched(d.SpamSignals, d.EnableSpamSignals, d.DisableSpamSignals),
 	}, {
 		Name: "spam_autolearn", Label: "Automatic spam learning", Group: incoming, Type: onOff(), Default: "on", Level: directory.LevelProtection,
 		Help: "Let the spam filter learn from imports, and from mail that users have read and kept while it lacks examples of good mail.",
@@ -141,23 +126,13 @@ func (s Store) securitySettings() []Setting {
 		store: stored(func() int { return d.PasswordPolicy().MinLength }, d.SetMinPasswordLength),
 	}, {
 		Name: "strict_passwords", Label: "Strict password policy", Group: group, Type: onOff(), Default: "off", Level: directory.LevelPeople,
-		Help: "Reject short and common passwords in the covey command, the API and imports too. The console and webmail always reject them.",
-		store: stored(d.StrictPasswords, func(ctx context.Context, on bool) error {
-			if on {
-				return d.EnableStrictPasswords(ctx)
-			}
-			return d.DisableStrictPasswords(ctx)
-		}),
+		Help:  "Reject short and common passwords in the covey command, the API and imports too. The console and webmail always reject them.",
+		store: switched(d.StrictPasswords, d.EnableStrictPasswords, d.DisableStrictPasswords),
 	}, {
 		Name: "trace_subjects", Label: "Subjects in traces", Group: group, Type: onOff(), Default: "off", Level: directory.LevelPeople,
 		Help:    "Record the subjects of new messages in the mail log, and show them in traces.",
 		Warning: "While it is on, administrators can read the subjects of the mail that they can trace. Subjects stay in the mail log until it is rotated.",
-		store: stored(d.TraceSubjects, func(ctx context.Context, on bool) error {
-			if on {
-				return d.EnableTraceSubjects(ctx)
-			}
-			return d.DisableTraceSubjects(ctx)
-		}),
+		store:   switched(d.TraceSubjects, d.EnableTraceSubjects, d.DisableTraceSubjects),
 	}, {
 		Name: "webmail_url", Label: "Webmail URL", Group: "Accounts", Type: text("URL"), Level: directory.LevelPeople,
 		Help:  "Address of webmail in invitation links, such as https://mail.example.org; empty to use the host name for mail clients and the HTTPS port.",
@@ -189,4 +164,14 @@ func Account() []Setting {
 		Help:    "Turn off the account's filters and Sieve script. They are kept, and the user can turn them on again.",
 		Warning: "New mail will no longer be filed, redirected or discarded by them.",
 	}}
+}
+
+// switched returns the accessor of a setting that has one method to turn it on and one to turn it off.
+func switched(get func() bool, enable, disable func(context.Context) error) accessor {
+	return stored(get, func(ctx context.Context, on bool) error {
+		if on {
+			return enable(ctx)
+		}
+		return disable(ctx)
+	})
 }

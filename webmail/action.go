@@ -75,7 +75,7 @@ func (v listHandler) applyAction() error {
 			return v.snooze(s, form, next)
 		}
 		if form.Get("do") == "move" && form.Has("new") {
-			to, problem, err := v.createDestination(form.Get("new"))
+			to, problem, err := folderHandler(v).createDestination(form.Get("new"))
 			if err != nil {
 				return err
 			} else if problem != "" {

@@ -174,7 +174,7 @@ func (v filtersHandler) saveFilter(set rules.Set, version uint64, n int) error {
 	page.Problem, err = v.checkFilter(&page)
 	r := page.Rule
 	if err == nil && page.Problem == "" && page.New != "" {
-		r.Folder, page.Problem, err = v.createDestination(page.New)
+		r.Folder, page.Problem, err = folderHandler(v).createDestination(page.New)
 	}
 	if err != nil {
 		return err

@@ -210,7 +210,7 @@ func (c *folderChange) create(parent, name string) (notice, error) {
 	if err != nil {
 		return notice{}, err
 	}
-	err = c.v.createFolder(name)
+	err = folderHandler{c.v}.createFolder(name)
 	if errors.Is(err, covey.Exists) { // possibly a repeated request
 		return notice{Text: "Folder “" + name + "” already exists."}, nil
 	}
@@ -218,7 +218,7 @@ func (c *folderChange) create(parent, name string) (notice, error) {
 }
 
 // createFolder creates a folder and subscribes to it, because some mail clients show only subscribed folders.
-func (v *request) createFolder(name string) error {
+func (v folderHandler) createFolder(name string) error {
 	v.folderCache = nil
 	if err := v.mail.Create(v.r.Context(), name, storage.NoUse); err != nil {
 		return err
@@ -228,7 +228,7 @@ func (v *request) createFolder(name string) error {
 
 // createDestination returns the folder with a name that the user typed, which it creates if necessary. If
 // the user must choose another name, it returns the reason instead.
-func (v *request) createDestination(typed string) (name, problem string, err error) {
+func (v folderHandler) createDestination(typed string) (name, problem string, err error) {
 	if name, err = folderName(typed); err == nil {
 		err = v.createFolder(name)
 	}

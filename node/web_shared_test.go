@@ -221,8 +221,8 @@ func TestWebSharedNamesColleague(t *testing.T) {
 	alice.upload(inBobs+"/send", f).expect(t, "Sent to ")
 	alice.get(question).expect(t, label)
 	bob.get(bob.get("/").link(t, "/message")).expect(t, label)
-	received := alice.get(alice.get("/").link(t, "/message")).without(t, "Answered by")
-	alice.get(received.link(t, "/source")).without(t, "Covey-Draft")
+	alice.get(alice.get("/").link(t, "/message")).without(t, "Answered by")
+	alice.get("/source?folder=INBOX&uid=1").expect(t, "Re: Printer").without(t, "Covey-Draft")
 
 	// The same header field proves nothing in a message that arrives by SMTP.
 	sent := bob.get("/source?folder=Sent&uid=1")

@@ -27,7 +27,7 @@ func TestSharedMailbox(t *testing.T) {
 	imap := connect(t, n, "support@example.org")
 	receive := func(subject string) {
 		t.Helper()
-		if _, err := imap.Append("INBOX", "From: Bob <bob@example.org>\r\nTo: support@example.org\r\nSubject: "+subject+"\r\n\r\nCan you help?\r\n"); err != nil {
+		if _, err := imap.Append("INBOX", "From: Bob <bob@example.org>\r\nTo: support@example.org\r\nMessage-ID: <"+strings.Fields(subject)[0]+"@example.org>\r\nSubject: "+subject+"\r\n\r\nCan you help?\r\n"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -97,7 +97,7 @@ func TestSharedMailbox(t *testing.T) {
 	script(t, alice, send)
 	shown(t, alice, "Sent to Bob")
 	open(t, alice, inbox+"?folder=Sent")
-	wantSubjects(t, alice, "Re: Printer is on fire")
+	wantSubjects(t, alice, "Printer is on fire")
 	open(t, alice, link(t, alice, "Printer"))
 	shown(t, alice, "Answered by alice@example.org")
 	rules(t, alice, "sent by a colleague")

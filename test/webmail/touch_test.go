@@ -76,6 +76,11 @@ func TestTouch(t *testing.T) {
 	wantValue(t, ctx, lunch+`.querySelector(".preview").getBoundingClientRect().right>370`, "true")
 	shot(t, ctx, "touch-list")
 
+	// A tap where a hidden button is opens the message. It comes first, because browsers ignore a tap that stops a fling.
+	f.down(keys + `.querySelector("[value^='trash ']")`).up()
+	until(t, ctx, `document.readyState==="complete"&&location.pathname==="/message"`)
+	open(t, ctx, at)
+
 	f.down(lunch).move(80, 0).up() // too short
 	untouched(lunch)
 	f.down(lunch).move(160, 0).move(-140, 0).up() // canceled
@@ -114,12 +119,10 @@ func TestTouch(t *testing.T) {
 	until(t, ctx, `scrollY>0`)
 	untouched(rowWith("New harvest"))
 
-	// Deleting from Trash has no Undo. A tap where a hidden button is opens the message.
+	// Deleting from Trash has no Undo, so there is no swipe for it.
 	open(t, ctx, at+"/?folder=Trash")
 	f.down(keys).move(-160, 0).up()
 	untouched(keys)
-	f.down(keys + `.querySelector("[value^='delete ']")`).up()
-	until(t, ctx, `location.pathname==="/message"`)
 
 	do(t, ctx, chromedp.Func(func(ctx context.Context, tab *chromedp.Target) error {
 		_, err := cdp.Call(ctx, tab, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true})

@@ -26,10 +26,18 @@ func (v *request) showAliases() error {
 	return v.show("aliases", "Aliases", page)
 }
 
-// An aliasPage is the data for the form that creates or changes an alias.
+// maxTextTargets is the number of targets up to which an alias's page always has them as text.
+const maxTextTargets = 200
+
+// An aliasPage is the data for the page of an alias.
 type aliasPage struct {
 	admin.Alias
-	Version string // see targetsVersion
+	Version        string // see targetsVersion
+	AsText         bool   // the settings form has the targets
+	EveryoneTarget string
+	SenderRows     []admin.Member
+	Table          admin.Members
+	Pager          pager
 }
 
 // targetsVersion identifies a list of targets. The form replaces the whole list, so it must not be
@@ -45,7 +53,7 @@ func reassigned(targets, missing, addresses []string) []string {
 	return slices.DeleteFunc(slices.Clone(missing), func(t string) bool { return !slices.Contains(addresses, t) || slices.Contains(targets, t) })
 }
 
-func (v *request) showNewAlias() error { return v.show("alias", "New alias", aliasPage{}) }
+func (v *request) showNewAlias() error { return v.show("alias-new", "New alias", nil) }
 
 func (v *request) loadAlias() (admin.Alias, error) {
 	return call(v, ops.AliasShow, admin.Name{Name: v.field("address")})
@@ -56,7 +64,19 @@ func (v *request) showAlias() error {
 	if err != nil {
 		return err
 	}
-	return v.show("alias", a.Address, aliasPage{a, targetsVersion(a)})
+	page := aliasPage{Alias: a, Version: targetsVersion(a), EveryoneTarget: everyoneTarget(a.Address)}
+	page.AsText = len(a.Targets) <= maxTextTargets || v.checked("text") || v.r.PostForm.Has("targets")
+	for _, sender := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.Senders, a.MissingSenders)))) {
+		row := admin.Member{Address: sender, Kind: admin.MemberAccount}
+		if slices.Contains(a.MissingSenders, sender) {
+			row.Kind = admin.MemberMissing
+		}
+		page.SenderRows = append(page.SenderRows, row)
+	}
+	if err := v.loadMembers(&page); err != nil {
+		return err
+	}
+	return v.show("alias", a.Address, page)
 }
 
 func (v *request) aliasFields() admin.Alias {
@@ -66,7 +86,19 @@ func (v *request) aliasFields() admin.Alias {
 }
 
 func (v *request) addAlias() error {
+	if asked, err := v.pick("members", "/aliases"); asked || err != nil {
+		return err
+	}
 	a := v.aliasFields()
+	a.Targets = append(a.Targets, splitAddresses(v.field("members"))...)
+	if v.checked("everyone") {
+		a.Everyone = new(true)
+	} else if len(a.Targets) == 0 {
+		return invalid("Add at least one member, or choose everyone in the domain.")
+	}
+	if !*a.MembersOnly {
+		a.MembersOnly = nil // a list of everyone is restricted by default
+	}
 	if _, err := call(v, ops.AliasAdd, a); err != nil {
 		return err
 	}
@@ -79,6 +111,12 @@ func (v *request) editAlias() error {
 		return err
 	}
 	a := v.aliasFields()
+	if !v.r.PostForm.Has("targets") {
+		a.Targets = current.Targets
+	}
+	if !*a.MembersOnly && !isTrue(current.MembersOnly) {
+		a.MembersOnly = nil // the text may add everyone, which restricts the list by default
+	}
 	switch now := targetsVersion(current); {
 	case now == targetsVersion(a) && current.Origin != "": // Covey takes the alias over
 	case now == targetsVersion(a):

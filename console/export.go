@@ -37,8 +37,12 @@ func (v *request) exportAliases() error {
 		}
 		return list, list[len(list)-1].Address, err
 	}
-	return exportCSV(v, read, "aliases.csv", []string{"address", "targets", "list", "members_only"}, func(a admin.Alias) []string {
-		return []string{a.Address, strings.Join(a.Targets, " "), strconv.FormatBool(isTrue(a.List)), strconv.FormatBool(isTrue(a.MembersOnly))}
+	header := []string{"address", "targets", "list", "members_only", "named_senders", "senders"}
+	return exportCSV(v, read, "aliases.csv", header, func(a admin.Alias) []string {
+		return []string{
+			a.Address, strings.Join(a.Targets, " "), strconv.FormatBool(isTrue(a.List)), strconv.FormatBool(isTrue(a.MembersOnly)),
+			strconv.FormatBool(isTrue(a.NamedSenders)), strings.Join(a.Senders, " "),
+		}
 	})
 }
 

@@ -81,6 +81,12 @@ func routes() []route {
 		post("/aliases/new", admin.AliasAdd, r.addAlias, r.showNewAlias),
 		get("/aliases/show", admin.AliasShow, r.showAlias),
 		post("/aliases/edit", admin.AliasSet, r.editAlias, r.showAlias),
+		post("/aliases/members/add", admin.AliasMembersAdd, r.addMembers, r.showAlias),
+		post("/aliases/members/remove", admin.AliasMembersRemove, r.removeMember, r.showAlias),
+		post("/aliases/everyone", admin.AliasSet, r.setEveryone, r.showAlias),
+		post("/aliases/senders/add", admin.AliasSendersAdd, r.addSenders, r.showAlias),
+		post("/aliases/senders/remove", admin.AliasSendersRemove, r.removeSender, r.showAlias),
+		post("/aliases/senders/clear", admin.AliasSet, r.clearSenders, r.showAlias),
 		post("/aliases/remove", admin.AliasRemove, r.removeAlias, r.showAlias),
 
 		get("/trace", admin.Trace, r.showTrace),

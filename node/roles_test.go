@@ -312,6 +312,9 @@ func (f *tenants) cases() map[string][]roleCase {
 		admin.AliasAdd:           alias(aliceAddr),
 		admin.AliasMembersAdd:    alias("member@example.net"),
 		admin.AliasMembersRemove: alias("member@example.net"),
+		admin.AliasMembers:       named[admin.Members](f, func(s string) admin.MembersRequest { return admin.MembersRequest{Address: s} }, sharedAlias, aliases[:2]),
+		admin.AliasSendersAdd:    f.senderCases(aliases, foreign[:3]),
+		admin.AliasSendersRemove: f.senderCases(aliases, foreign[:3]),
 		admin.AliasSet:           alias(bobAddr),
 		admin.AliasRemove:        named[admin.Removed](f, name, "spare-alias@example.org", aliases),
 		admin.AliasList:          append(aliasList.allow(sharedAlias, admin.Page{}), aliasList.allow("[]", otherPages...)...),
@@ -510,7 +513,7 @@ func (f *tenants) checkNextCustomer() {
 
 func (f *tenants) checkReadOnly(ctx context.Context) {
 	want := []string{
-		admin.AliasList, admin.AliasShow, admin.AliasesTo, admin.AuditList, admin.DeletedAccounts, admin.DeletedList, admin.DomainDNS, admin.DomainList,
+		admin.AliasList, admin.AliasMembers, admin.AliasShow, admin.AliasesTo, admin.AuditList, admin.DeletedAccounts, admin.DeletedList, admin.DomainDNS, admin.DomainList,
 		admin.DiagnoseDomains, admin.StatsHistory, admin.NodeHealth, admin.JunkExceptions, admin.JunkList, admin.KeyList, admin.QueueList, admin.RoleList, admin.SpamStatus, admin.Trace,
 		admin.FindAccount, admin.UserList, admin.UserSearch, admin.UserRemoved, admin.UserSessions, admin.UserShares, admin.UserShow,
 		admin.SendingHeld, admin.SendingLimits, admin.SendingShow,

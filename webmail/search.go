@@ -77,7 +77,7 @@ func (v searchHandler) showSearch() error {
 func (v searchHandler) parse(text string) (*query, error) {
 	own := sync.OnceValue(func() map[covey.Address]bool {
 		own := map[covey.Address]bool{v.account.Address.Key(): true}
-		for _, a := range v.user().Aliases() {
+		for _, a := range v.user().ReceivingAliases() {
 			own[a.Key()] = true
 		}
 		return own

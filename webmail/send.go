@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/virus"
 	"github.com/covey-mail/covey/internal/webui"
@@ -190,6 +191,8 @@ func (v sendHandler) sendErrorText(err error) string {
 		return "the mailbox of " + to + " is full."
 	case errors.Is(err, delivery.ErrMembersOnly) && to != "":
 		return "only members can send to " + to + "."
+	case errors.Is(err, directory.ErrNamedSenders) && to != "":
+		return "only certain people can send to " + to + "."
 	case kind == covey.Denied && to != "":
 		return "this server does not send mail to external addresses such as " + to + "."
 	case kind == covey.Invalid, kind == covey.Denied, kind == covey.Limit, kind == covey.TooBig:

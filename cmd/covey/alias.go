@@ -14,8 +14,10 @@ type aliasCmd struct {
 	Add     aliasAddCmd     `cmd:"" help:"Create an alias. Use @DOMAIN for a catch-all."`
 	Set     aliasSetCmd     `cmd:"" help:"Replace an alias's targets, or change its options."`
 	List    aliasListCmd    `cmd:"" help:"List aliases."`
+	Show    aliasShowCmd    `cmd:"" help:"Show how many members an alias has, who can post to it, and any warnings."`
 	Remove  aliasRemoveCmd  `cmd:"" help:"Remove an alias."`
 	Members aliasMembersCmd `cmd:"" help:"Add, remove or list the targets of an alias."`
+	Senders aliasSendersCmd `cmd:"" help:"Limit posting to an alias to named accounts."`
 }
 
 type aliasAddCmd struct {
@@ -98,7 +100,12 @@ func aliasRows(list []admin.Alias) [][]string {
 		if more := len(a.Targets) - len(names); more > 0 {
 			targets += fmt.Sprintf(" (%d more: see `covey alias members list`)", more)
 		}
-		if a.MembersOnly != nil {
+		if a.Everyone != nil {
+			targets += " (everyone in the domain)"
+		}
+		if a.NamedSenders != nil {
+			targets += " (named senders only)"
+		} else if a.MembersOnly != nil {
 			targets += " (members only)"
 		} else if a.List != nil {
 			targets += " (list)"

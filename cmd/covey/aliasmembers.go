@@ -30,9 +30,14 @@ type aliasArgs struct {
 // aliasOptions are the flags that set the options of an alias.
 type aliasOptions struct {
 	MembersOnly   bool `help:"Accept mail only from members, verified by login or DMARC. Members cannot send as the alias." xor:"members"`
-	NoMembersOnly bool `help:"Accept mail from anyone." xor:"members"`
+	NoMembersOnly bool `help:"Accept mail from anyone, unless the alias has named senders." xor:"members"`
 	List          bool `help:"Do not let members send as the alias. This is automatic above 100 targets." xor:"list"`
 	NoList        bool `help:"Let members send as the alias." xor:"list"`
+
+	Everyone   bool   `help:"Include every account of the alias's domain that is not disabled, up to 10,000. This adds the target @DOMAIN, and implies --list and, by default, --members-only." xor:"everyone"`
+	NoEveryone bool   `help:"Stop including every account of the domain." xor:"everyone"`
+	Senders    string `help:"Accept mail only from these accounts, separated by commas. They replace the current named senders." placeholder:"ADDRESSES" xor:"senders"`
+	NoSenders  bool   `help:"Stop limiting the alias to named senders." xor:"senders"`
 }
 
 // flagPair returns the value of a flag and its negation, or nil if neither is given.
@@ -52,12 +57,16 @@ func (a *aliasArgs) send(ctx context.Context, io stdio, op ops.Op[admin.Alias, a
 			return err
 		}
 		targets = append(targets, more...)
-	} else if len(a.Targets) == 0 && (op != ops.AliasSet || o == aliasOptions{}) {
+	} else if len(a.Targets) == 0 && !o.Everyone && (op != ops.AliasSet || o == aliasOptions{}) {
 		return usageError(`expected "<targets> ..." or --file`)
 	}
 	_, err := call(ctx, a.dataFlags, op, admin.Alias{
 		Address: a.Address, Targets: targets, MembersOnly: flagPair(o.MembersOnly, o.NoMembersOnly), List: flagPair(o.List, o.NoList),
+		Everyone: flagPair(o.Everyone, o.NoEveryone), Senders: splitTargets([]string{o.Senders}), NamedSenders: flagPair(o.Senders != "", o.NoSenders),
 	})
+	if err == nil {
+		warnAfterChange(ctx, io, a.dataFlags, a.Address)
+	}
 	return err
 }
 
@@ -125,6 +134,10 @@ func rowTargets(row listfile.Row, column int) (targets []string, err error) {
 	}
 	for _, cell := range cells {
 		for _, t := range splitTargets([]string{listfile.Address(cell)}) {
+			if domain, whole := strings.CutPrefix(t, "@"); whole && !strings.Contains(domain, "@") {
+				targets = append(targets, t) // the node accepts only the alias's own domain
+				continue
+			}
 			if _, err := core.ParseAddress(t); err != nil && column < 0 && len(cells) > 1 {
 				return nil, fmt.Errorf("%w; if the file has other columns, add a header row that names the one with the address", err)
 			} else if err != nil {
@@ -154,9 +167,14 @@ func (c *aliasMembersRemoveCmd) Run(ctx context.Context, io stdio) error {
 type aliasMembersListCmd struct {
 	dataFlags
 	Address string `arg:"" help:"Alias address, or @DOMAIN for a catch-all."`
+	Expand  bool   `help:"Show names too, and each account instead of the target @DOMAIN."`
+	Search  string `help:"Show only members whose name or address has these words. Implies --expand." placeholder:"TEXT"`
 }
 
 func (c *aliasMembersListCmd) Run(ctx context.Context, io stdio) error {
+	if c.Expand || c.Search != "" {
+		return c.listMembers(ctx, io)
+	}
 	a, err := call(ctx, c.dataFlags, ops.AliasShow, admin.Name{Name: c.Address})
 	if err != nil {
 		return err

@@ -16,6 +16,9 @@ func (s *Server) addAliases() {
 	handle(s, route{pattern: "DELETE /aliases/{address}", id: "delete_alias", summary: "Remove an alias", needs: admin.AliasRemove}, s.deleteAlias)
 	handle(s, route{pattern: "PUT /aliases/{address}/targets/{target}", id: "add_alias_target", summary: "Add one target to an alias", needs: admin.AliasMembersAdd}, s.addTarget)
 	handle(s, route{pattern: "DELETE /aliases/{address}/targets/{target}", id: "delete_alias_target", summary: "Remove one target from an alias", needs: admin.AliasMembersRemove}, s.deleteTarget)
+	handle(s, route{pattern: "GET /aliases/{address}/members", id: "list_alias_members", summary: "List, search and count an alias's members", needs: admin.AliasMembers}, s.listMembers)
+	handle(s, route{pattern: "PUT /aliases/{address}/senders/{target}", id: "add_alias_sender", summary: "Add a named sender; only those can then post to the alias", needs: admin.AliasSendersAdd}, s.addSender)
+	handle(s, route{pattern: "DELETE /aliases/{address}/senders/{target}", id: "delete_alias_sender", summary: "Remove a named sender from an alias", needs: admin.AliasSendersRemove}, s.deleteSender)
 }
 
 type alias struct {
@@ -26,12 +29,18 @@ type alias struct {
 	Source         string   `json:"source" enum:"local,external,withdrawn"`
 	MissingTargets []string `json:"missing_targets,omitempty" doc:"Targets that receive no mail because their account or alias is gone. One whose address has a new owner is left out of targets."`
 	Problem        string   `json:"problem,omitempty" doc:"Why some targets do not receive its mail."`
+	Everyone       bool     `json:"everyone" doc:"The target @domain includes every account of the alias's domain that is not disabled."`
+	NamedSenders   bool     `json:"named_senders" doc:"Only the senders may send to the alias, whatever members_only says."`
+	Senders        []string `json:"senders,omitempty"`
+	MissingSenders []string `json:"missing_senders,omitempty" doc:"Senders whose account is gone. One whose address has a new owner is left out of senders."`
+	Warnings       []string `json:"warnings,omitempty" doc:"Likely mistakes, such as a mistyped domain. Left out in lists of aliases."`
 }
 
 func aliasOf(a admin.Alias) alias {
 	return alias{
 		Address: a.Address, Targets: orEmpty(a.Targets), List: valueOf(a.List), MembersOnly: valueOf(a.MembersOnly),
-		Source: sources[a.Origin], MissingTargets: a.Missing, Problem: a.Problem,
+		Source: sources[a.Origin], MissingTargets: a.Missing, Problem: a.Problem, Warnings: a.Warnings,
+		Everyone: valueOf(a.Everyone), NamedSenders: valueOf(a.NamedSenders), Senders: a.Senders, MissingSenders: a.MissingSenders,
 	}
 }
 
@@ -50,14 +59,17 @@ func (s *Server) getAlias(ctx context.Context, in *addressPath) (*response[alias
 
 type newAlias struct {
 	Address     string   `json:"address" doc:"@example.org is the domain's catch-all."`
-	Targets     []string `json:"targets" minItems:"1" nullable:"false"`
+	Targets     []string `json:"targets,omitempty" minItems:"1" nullable:"false" doc:"Required unless everyone is true."`
+	Everyone    *bool    `json:"everyone,omitempty" doc:"Adds the target @domain. members_only is then true by default."`
+	Senders     []string `json:"senders,omitempty" minItems:"1" doc:"The only accounts that may send to the alias."`
 	List        *bool    `json:"list,omitempty"`
 	MembersOnly *bool    `json:"members_only,omitempty"`
 }
 
 func (s *Server) createAlias(ctx context.Context, in *struct{ Body newAlias }) (*created[alias], error) {
 	b := in.Body
-	if _, err := call(ctx, s, ops.AliasAdd, admin.Alias{Address: b.Address, Targets: b.Targets, List: b.List, MembersOnly: b.MembersOnly}); err != nil {
+	req := admin.Alias{Address: b.Address, Targets: b.Targets, List: b.List, MembersOnly: b.MembersOnly, Everyone: b.Everyone, Senders: b.Senders}
+	if _, err := call(ctx, s, ops.AliasAdd, req); err != nil {
 		return nil, err
 	}
 	a, err := s.findAlias(ctx, b.Address)
@@ -65,14 +77,20 @@ func (s *Server) createAlias(ctx context.Context, in *struct{ Body newAlias }) (
 }
 
 type aliasChange struct {
-	Targets     []string `json:"targets,omitempty" minItems:"1"`
-	List        *bool    `json:"list,omitempty"`
-	MembersOnly *bool    `json:"members_only,omitempty"`
+	Targets      []string `json:"targets,omitempty" minItems:"1"`
+	Everyone     *bool    `json:"everyone,omitempty" doc:"Adds or removes the target @domain."`
+	Senders      []string `json:"senders,omitempty" minItems:"1" doc:"Replaces the named senders, and turns named_senders on."`
+	NamedSenders *bool    `json:"named_senders,omitempty" doc:"False deletes the named senders and lifts the limit."`
+	List         *bool    `json:"list,omitempty"`
+	MembersOnly  *bool    `json:"members_only,omitempty"`
 }
 
 func (s *Server) updateAlias(ctx context.Context, in *addressInput[aliasChange]) (*response[alias], error) {
-	if b := in.Body; b.Targets != nil || b.List != nil || b.MembersOnly != nil {
-		if _, err := call(ctx, s, ops.AliasSet, admin.Alias{Address: in.Address, Targets: b.Targets, List: b.List, MembersOnly: b.MembersOnly}); err != nil {
+	if b := in.Body; b.Targets != nil || b.List != nil || b.MembersOnly != nil || b.Everyone != nil || b.Senders != nil || b.NamedSenders != nil {
+		req := admin.Alias{
+			Address: in.Address, Targets: b.Targets, List: b.List, MembersOnly: b.MembersOnly, Everyone: b.Everyone, Senders: b.Senders, NamedSenders: b.NamedSenders,
+		}
+		if _, err := call(ctx, s, ops.AliasSet, req); err != nil {
 			return nil, err
 		}
 	}
@@ -94,4 +112,47 @@ func (s *Server) addTarget(ctx context.Context, in *targetPath) (*noContent, err
 
 func (s *Server) deleteTarget(ctx context.Context, in *targetPath) (*noContent, error) {
 	return do(ctx, s, ops.AliasMembersRemove, admin.Alias{Address: in.Address, Targets: []string{in.Target}})
+}
+
+func (s *Server) addSender(ctx context.Context, in *targetPath) (*noContent, error) {
+	return do(ctx, s, ops.AliasSendersAdd, admin.SendersRequest{Address: in.Address, Senders: []string{in.Target}})
+}
+
+func (s *Server) deleteSender(ctx context.Context, in *targetPath) (*noContent, error) {
+	return do(ctx, s, ops.AliasSendersRemove, admin.SendersRequest{Address: in.Address, Senders: []string{in.Target}})
+}
+
+type aliasMember struct {
+	Address   string           `json:"address"`
+	Name      string           `json:"name,omitempty"`
+	Kind      admin.MemberKind `json:"kind" enum:"account,alias,external,missing"`
+	Automatic bool             `json:"automatic" doc:"It is a member as one of everyone in the domain, and not as a target."`
+}
+
+type aliasMembers struct {
+	Items      []aliasMember `json:"items" nullable:"false"`
+	NextCursor string        `json:"next_cursor,omitempty" doc:"Requests the next page. Only the last page has none."`
+	Total      int           `json:"total" doc:"The number of members that are not missing, regardless of the search."`
+}
+
+type membersInput struct {
+	Address string `path:"address"`
+	Search  string `query:"search" maxLength:"400" doc:"Words of a name or an address."`
+	Paging
+}
+
+func (s *Server) listMembers(ctx context.Context, in *membersInput) (*response[aliasMembers], error) {
+	pos, err := in.position()
+	if err != nil {
+		return nil, err
+	}
+	found, err := call(ctx, s, ops.AliasMembers, admin.MembersRequest{Address: in.Address, Search: in.Search, After: pos.Key, Limit: in.Limit})
+	result := aliasMembers{Items: []aliasMember{}, Total: found.Total}
+	for _, m := range found.Members {
+		result.Items = append(result.Items, aliasMember(m))
+	}
+	if found.Next != "" {
+		result.NextCursor = position{Key: found.Next}.cursor()
+	}
+	return respond(result, err)
 }

@@ -45,7 +45,6 @@ var gaps = []struct {
 	{api, "data for the console's overview; scripts use the metrics", "DiagnoseNode DiagnoseDomains StatsHistory"},
 	{api, "not built yet: reviving or purging a removed account", "UserRevive UserPurge"},
 
-	{console, "the alias form replaces all members at once", "AliasMembersAdd AliasMembersRemove"},
 	{console, "reached through control.StartImport, which runs it in the background", "UserImport"},
 	{console, "not built yet: importing a DKIM key, and moving an account", "KeyImport UserMove"},
 }

@@ -64,6 +64,9 @@ const (
 	AliasSet           Op[admin.Alias, admin.Done]                    = admin.AliasSet
 	AliasMembersAdd    Op[admin.Alias, admin.Done]                    = admin.AliasMembersAdd
 	AliasMembersRemove Op[admin.Alias, admin.Done]                    = admin.AliasMembersRemove
+	AliasMembers       Op[admin.MembersRequest, admin.Members]        = admin.AliasMembers
+	AliasSendersAdd    Op[admin.SendersRequest, admin.Done]           = admin.AliasSendersAdd
+	AliasSendersRemove Op[admin.SendersRequest, admin.Done]           = admin.AliasSendersRemove
 	AliasRemove        Op[admin.Name, admin.Removed]                  = admin.AliasRemove
 	AliasList          Op[admin.Page, []admin.Alias]                  = admin.AliasList
 	AliasShow          Op[admin.Name, admin.Alias]                    = admin.AliasShow

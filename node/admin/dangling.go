@@ -6,6 +6,8 @@ const DanglingList = "dangling.list"
 // Dangling lists alias targets, forwarding addresses and a postmaster setting whose account or alias
 // is gone.
 type Dangling struct {
+	LargeLists []string `json:"large_lists,omitempty"` // warnings about lists of everyone that are near or above their limit
+
 	References []DanglingReference `json:"references"`
 	More       int                 `json:"more,omitempty"` // the number of references that were left out
 }

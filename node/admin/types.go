@@ -174,6 +174,19 @@ type Alias struct {
 	// In a request, nil leaves an option unchanged. In a response, it means false.
 	List        *bool `json:"list,omitempty"`         // members may not send as the alias
 	MembersOnly *bool `json:"members_only,omitempty"` // only members may send to the alias
+
+	// Everyone says whether the targets have @domain, which stands for all accounts of the alias's own
+	// domain that are not disabled. A request can add or remove that target with it.
+	Everyone *bool `json:"everyone,omitempty"`
+
+	// NamedSenders means that only the Senders may send to the alias, whatever MembersOnly says. In a
+	// request, Senders replaces them unless it is empty, and turns the option on. MissingSenders is
+	// to Senders what Missing is to Targets.
+	NamedSenders   *bool    `json:"named_senders,omitempty"`
+	Senders        []string `json:"senders,omitempty"`
+	MissingSenders []string `json:"missing_senders,omitempty"`
+
+	Warnings []string `json:"warnings,omitempty"` // for AliasShow: likely mistakes
 }
 
 // An ImportRequest holds a batch of lines from an import file.

@@ -144,7 +144,12 @@ func (s *Server) describeAlias(a directory.Alias) (admin.Alias, error) {
 	if err != nil {
 		return admin.Alias{}, err
 	}
-	return s.describeTargets(a, targets), nil
+	alias := s.describeTargets(a, targets)
+	senders, err := s.cfg.Directory.AliasSenders(a.Address)
+	if len(senders) > 0 {
+		alias.Senders, alias.MissingSenders = editableTargets(senders), missingTargets(senders)
+	}
+	return alias, err
 }
 
 func (s *Server) describeTargets(a directory.Alias, targets []directory.Target) admin.Alias {
@@ -155,6 +160,12 @@ func (s *Server) describeTargets(a directory.Alias, targets []directory.Target) 
 	}
 	if a.Options&directory.MembersOnly != 0 {
 		alias.MembersOnly = new(true)
+	}
+	if a.Options&directory.NamedSenders != 0 {
+		alias.NamedSenders = new(true)
+	}
+	if a.Everyone() {
+		alias.Everyone = new(true)
 	}
 	if err := s.cfg.Directory.CheckAlias(a); err != nil {
 		alias.Problem = err.Error()
@@ -199,7 +210,7 @@ func parseAlias(r admin.Alias) (covey.Address, []covey.Address, error) {
 	targets := make([]covey.Address, len(r.Targets))
 	for i, t := range r.Targets {
 		parse := covey.ParseAddress
-		if addr.Local == "" { // a catch-all may stand for another domain
+		if addr.Local == "" || strings.HasPrefix(t, "@") { // another domain for a catch-all, and otherwise everyone
 			parse = aliasAddress
 		}
 		if targets[i], err = parse(t); err != nil {

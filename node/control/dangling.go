@@ -30,6 +30,9 @@ func (s *Server) dangling(ctx context.Context, _ admin.Empty) (admin.Dangling, e
 		}
 		list.References = append(list.References, r)
 	})
+	if err == nil {
+		list.LargeLists, err = s.largeLists(ctx)
+	}
 	return list, err
 }
 

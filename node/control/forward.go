@@ -8,35 +8,6 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// AddAliasMembers adds targets to an alias, and skips those that it already has.
-func (s *Server) AddAliasMembers(ctx context.Context, r admin.Alias) error {
-	return s.editAlias(ctx, r, directory.AddTargets)
-}
-
-// RemoveAliasMembers removes targets from an alias.
-func (s *Server) RemoveAliasMembers(ctx context.Context, r admin.Alias) error {
-	return s.editAlias(ctx, r, directory.RemoveTargets)
-}
-
-func (s *Server) editAlias(ctx context.Context, r admin.Alias, edit directory.AliasEdit) error {
-	addr, targets, err := parseAlias(r)
-	if err != nil {
-		return err
-	}
-	c := directory.EditAlias{Address: addr, Edit: edit, Targets: targets}
-	for option, on := range map[directory.AliasOptions]*bool{directory.List: r.List, directory.MembersOnly: r.MembersOnly} {
-		if on != nil && *on {
-			c.Set |= option
-		} else if on != nil {
-			c.Clear |= option
-		}
-	}
-	if len(targets) == 0 && c.Set|c.Clear == 0 {
-		return covey.Errorf(covey.Invalid, "alias %s has no targets; specify an address, or remove the alias with `covey alias remove`", r.Address)
-	}
-	return s.cfg.Directory.EditAlias(ctx, c)
-}
-
 // setForwarding changes an account's forwarding on behalf of the operator.
 func (s *Server) setForwarding(ctx context.Context, addr covey.Address, r *admin.Forwarding) error {
 	c, err := s.cfg.Directory.Credentials(ctx, addr)

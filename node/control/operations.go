@@ -51,8 +51,9 @@ func (s *Server) addOperations() {
 	add(s, ops.AliasMembersRemove, changesDirectory, noResult(s.RemoveAliasMembers), changeOwnAlias)
 	add(s, ops.AliasRemove, changesDirectory, byName(s.RemoveAlias), checking[admin.Removed]((*scope).changeAlias, nameOf))
 	add(s, ops.AliasList, reads, s.Aliases, ownAliases)
-	add(s, ops.AliasShow, reads, byName(s.Alias), showOwnAlias)
+	add(s, ops.AliasShow, reads, byName(s.showAlias), showOwnAlias)
 	add(s, ops.AliasesTo, reads, byName(s.AliasesTo), ownAliasesTo)
+	s.addListOperations()
 	add(s, ops.DanglingList, readsCluster, s.dangling, nil)
 	add(s, ops.UserLink, changesDirectory, noResult(s.LinkUser), nil) // a subject belongs to no domain, and a link blocks its owner
 	add(s, ops.UserUnlink, changesDirectory, noResult(s.UnlinkUser), checking[admin.Done]((*scope).changeLogin, linkAddress))

@@ -245,6 +245,7 @@ func undeleteOwn(ctx context.Context, d *scope, r admin.UndeleteRequest, op Oper
 func (d *scope) alias(a admin.Alias) admin.Alias {
 	a.Targets, a.Missing = slices.DeleteFunc(a.Targets, d.foreign), slices.DeleteFunc(a.Missing, d.foreign)
 	a.Removed, a.Matching = slices.DeleteFunc(a.Removed, d.foreign), slices.DeleteFunc(a.Matching, d.foreign)
+	a.Senders, a.MissingSenders = slices.DeleteFunc(a.Senders, d.foreign), slices.DeleteFunc(a.MissingSenders, d.foreign)
 	a.Problem = d.redact(a.Problem)
 	return a
 }
@@ -272,14 +273,14 @@ func ownAliasesTo(ctx context.Context, d *scope, r admin.Name, op Operation[admi
 	return list, err
 }
 
-// changeAlias checks an alias that is created, changed or removed. An alias that has targets in other
-// domains is left to operators, because a domain admin cannot see what the change would do to it.
+// changeAlias checks an alias that is created, changed or removed. An alias with targets or senders in
+// other domains is left to operators, because a domain admin cannot see what the change would do to it.
 func (d *scope) changeAlias(ctx context.Context, name string) error {
 	if err := d.changeAddress(ctx, name); err != nil {
 		return err
 	}
 	a, err := d.s.Alias(ctx, name)
-	if slices.ContainsFunc(slices.Concat(a.Targets, a.Missing), d.foreign) {
+	if slices.ContainsFunc(slices.Concat(a.Targets, a.Missing, a.Senders, a.MissingSenders), d.foreign) {
 		return covey.Errorf(covey.Denied, "%w", covey.Bound("only an operator can change this alias"))
 	} else if admin.NotFound(err) {
 		return nil
@@ -288,7 +289,7 @@ func (d *scope) changeAlias(ctx context.Context, name string) error {
 }
 
 func changeOwnAlias(ctx context.Context, d *scope, r admin.Alias, op Operation[admin.Alias, admin.Done]) (admin.Done, error) {
-	if err := cmp.Or(d.changeAlias(ctx, r.Address), d.targets(r.Targets)); err != nil {
+	if err := cmp.Or(d.changeAlias(ctx, r.Address), d.targets(r.Targets), d.targets(r.Senders)); err != nil {
 		return admin.Done{}, err
 	}
 	return op(ctx, r)

@@ -114,6 +114,10 @@ func (s *Server) aliasNames(name string) (names []string) {
 		return nil
 	}
 	list, _ := s.cfg.Directory.LeadingTo(to) // on error, search without aliases
+	if a, err := s.cfg.Directory.StoredCredentials(to); err == nil && !a.Disabled {
+		everyone, _ := s.cfg.Directory.ListsOfEveryone(to.Domain)
+		list = append(list, everyone...)
+	}
 	for _, a := range list[:min(len(list), maxTraceAliases)] {
 		if a.Local != "" {
 			names = append(names, a.String())

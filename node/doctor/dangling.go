@@ -8,7 +8,8 @@ import (
 )
 
 // CheckDangling reports the alias targets, forwarding addresses and postmaster setting that receive no
-// mail because their account or alias is gone. It takes the result of the operation admin.DanglingList.
+// mail because their account or alias is gone, and the lists that outgrow their limit. It takes the result
+// of the operation admin.DanglingList.
 func (d *Doctor) CheckDangling(list admin.Dangling, err error) {
 	if err != nil {
 		d.Add("aliases", admin.FindingSkipped, "aliases and forwarding could not be checked: "+err.Error(), "")
@@ -34,6 +35,9 @@ func (d *Doctor) CheckDangling(list admin.Dangling, err error) {
 			fix = fmt.Sprintf("if you will not recover the account with `covey undelete id:%d`, %s", r.RemovedID, fix)
 		}
 		d.Add("aliases", admin.FindingWarning, place+state, fix)
+	}
+	for _, text := range list.LargeLists {
+		d.Add("aliases", admin.FindingWarning, text, "disable or remove unused accounts, or replace the list with several smaller ones")
 	}
 	if list.More > 0 {
 		d.Add("aliases", admin.FindingWarning, "not listed: "+textclean.Plural(list.More, "more missing target"), "see `covey alias list`, or run `covey doctor` again after fixing those above")

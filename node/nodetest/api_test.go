@@ -78,6 +78,15 @@ func TestAPIDomainsAccountsAndAliases(t *testing.T) {
 	op.want(204, "PUT /aliases/team@example.org/targets/u3@example.org", "")
 	op.want(204, "DELETE /aliases/team@example.org/targets/u2@example.org", "")
 	op.want(200, "PATCH /aliases/team@example.org", `{"list":true}`, `"targets":["u3@example.org"]`, `"list":true`)
+	op.want(200, "PATCH /aliases/team@example.org", `{"everyone":true,"senders":["u3@example.org"]}`, `"targets":["u3@example.org","@example.org"]`, `"members_only":true`, `"named_senders":true`)
+	op.want(204, "PUT /aliases/team@example.org/senders/u2@example.org", "")
+	op.want(204, "DELETE /aliases/team@example.org/senders/u3@example.org", "")
+	op.want(200, "GET /aliases/team@example.org/members?search=u2", "", `"items":[{"address":"u2@example.org","kind":"account","automatic":true}]`)
+	if got := op.list("/aliases/team@example.org/members?", 1, "address"); len(got) < 2 || !slices.IsSorted(got) || !slices.Contains(got, "u3@example.org") {
+		t.Errorf("members: %q", got)
+	}
+	op.want(200, "PATCH /aliases/team@example.org", `{"everyone":false}`, `"targets":["u3@example.org"]`, `"senders":["u2@example.org"]`)
+	op.want(200, "PATCH /aliases/team@example.org", `{"named_senders":false}`, `"named_senders":false`)
 	if got := op.list("/aliases?", 1, "address"); !slices.Equal(got, []string{"@example.org", "team@example.org", "u1@example.org"}) {
 		t.Errorf("the aliases are %v", got)
 	}

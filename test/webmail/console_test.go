@@ -237,8 +237,14 @@ func (c *adminConsole) restoreFromBackup() {
 
 func (c *adminConsole) visitOtherPages() {
 	c.visit("/aliases/new")
+	c.look("new alias")
 	c.click("Create alias", "address", "team@example.com", "targets", maya+"\n"+operator)
 	c.shows("team@example.com was created")
+	c.click("Add everyone in this domain")
+	c.click("Add everyone")
+	c.click("Add members", "members", "zoe@example.cmo")
+	c.click("Add senders", "senders", operator)
+	c.shows("Everyone in example.com is on this list", "did you mean zoe@example.com?", "Only the people named here")
 	c.look("alias")
 
 	c.visit("/accounts/import")

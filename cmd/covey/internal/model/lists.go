@@ -19,6 +19,9 @@ func (w *world) checkLists() {
 	w.checkAccessLists()
 
 	aliases := slices.Collect(maps.Keys(w.aliases))
+	for domain := range w.staffLists {
+		aliases = append(aliases, staffAddress(domain))
+	}
 	if w.aliasOf != "" {
 		aliases = append(aliases, "@"+aliasDomain)
 	}

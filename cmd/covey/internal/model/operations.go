@@ -62,6 +62,8 @@ func operations() []operation {
 		{"leave", 1, references, quick, params{anAlias, aPerson}, (*world).removeMember},
 		{"resave", 1, references, quick, params{anAlias}, (*world).resaveAlias},
 		{"unalias", 2, references, quick, params{anAlias}, (*world).removeAlias},
+		{"sender", 1, references, quick, params{aPerson, oneOf("a.test", "b.test")}, (*world).toggleSender},
+		{"announce", 2, references, slow, params{aPerson, aNewMessage, oneOf("a.test", "b.test")}, (*world).announce},
 		{"domain-alias", 1, references, quick, params{oneOf("a.test", "b.test", "none")}, (*world).setDomainAlias},
 		{"forward", 3, references, quick, params{aPerson, someTargets, oneOf("copy", "no-copy")}, (*world).setForwarding},
 		{"unforward", 1, 0, quick, params{aPerson}, (*world).clearForwarding},

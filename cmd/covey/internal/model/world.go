@@ -37,8 +37,9 @@ type world struct {
 
 	people        []*person
 	aliases       map[string]*alias
-	aliasOf       string   // the domain that aliasDomain stands for, if any
-	usedAddresses []string // of all accounts and aliases, past and present
+	staffLists    map[string]*staffList // by domain
+	aliasOf       string                // the domain that aliasDomain stands for, if any
+	usedAddresses []string              // of all accounts and aliases, past and present
 	shares        map[[2]*person]bool
 	failedLogins  int
 
@@ -59,7 +60,8 @@ func newWorld(r Runner, attempt int) *world {
 	return &world{
 		Runner: r, hold: time.Duration(attempt*attempt+1) * time.Second,
 		clients: make(map[*nodetest.Node]*admin.Client), aliases: make(map[string]*alias), shares: make(map[[2]*person]bool),
-		messages: make(map[string]*message), remoteMail: make(map[string]mailbox), stranded: make(map[stranding]bool),
+		staffLists: make(map[string]*staffList),
+		messages:   make(map[string]*message), remoteMail: make(map[string]mailbox), stranded: make(map[stranding]bool),
 		backups: make(map[string]backup), imports: make(map[string]int),
 	}
 }

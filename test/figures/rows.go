@@ -27,7 +27,7 @@ func rows() []row {
 	return []row{
 		largeRow, writtenRow, lifetimeRow, attachmentSpaceRow, compressFetchRow, idleRow, pagesRow, listRow, latencyRow, deliverRow,
 		startRow, // must precede storeRow, which adds mail to the filledStore that they share
-		accountsRow, accountListRow, peopleRow, unitsRow, storeRow, mailboxRow, sortRow, searchRow, resyncRow, dayRow, neighborRow, moveRow, bulkRow, outboundRow, deadRow, backlogRow, mixRow, locateRow, sqlLogonRow, ldapLogonRow,
+		accountsRow, accountListRow, peopleRow, everyoneRow, unitsRow, storeRow, mailboxRow, sortRow, searchRow, resyncRow, dayRow, neighborRow, moveRow, bulkRow, outboundRow, deadRow, backlogRow, mixRow, locateRow, sqlLogonRow, ldapLogonRow,
 		backupRow, incrementalRow, inboundRow, sieveRow,
 	}
 }

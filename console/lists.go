@@ -60,7 +60,7 @@ func (v *request) removeMember() error {
 func (v *request) setEveryone() error {
 	address, on := v.field("address"), v.checked("everyone")
 	people := "everyone in " + strings.TrimPrefix(everyoneTarget(address), "@")
-	c := confirmation{Title: "Take " + people + " off " + address + "?", Button: "Remove everyone", Effects: []string{"Only the members that were added individually stay on the list."}}
+	c := confirmation{Title: "Take " + people + " off " + address + "?", Button: "Keep only added members", Effects: []string{"Only the members that were added individually stay on the list."}}
 	if on {
 		c = confirmation{Title: "Add " + people + " to " + address + "?", Button: "Add everyone", Safe: true, Effects: []string{
 			"Every account that is not disabled gets its mail, and new accounts do as soon as they exist.",

@@ -11,7 +11,7 @@ import (
 // domain.
 type Member struct {
 	Target
-	Automatic bool // it is not a target itself
+	Automatic bool // it is one of everyone, so removing its address would not take it off the list
 }
 
 // AliasMembers returns the members of an alias, sorted by address and without repeating one. Other
@@ -23,16 +23,19 @@ func (s *Service) AliasMembers(alias covey.Address) ([]Member, error) {
 	}
 	var list []Member
 	var everyone []Account
-	listed := make(map[covey.AccountID]bool)
+	listed := make(map[covey.AccountID]int) // indexes in list
 	for _, t := range targets {
 		if !isEveryone(s.state.canonical(alias), t.Address) {
-			list, listed[t.Account] = append(list, Member{Target: t}), true
+			listed[t.Account] = len(list)
+			list = append(list, Member{Target: t})
 		} else if everyone, err = s.state.enabledAccounts(t.Address.Domain); err != nil {
 			return nil, err
 		}
 	}
 	for _, a := range everyone {
-		if !listed[a.ID] {
+		if i, ok := listed[a.ID]; ok && !list[i].Missing {
+			list[i].Automatic = true
+		} else {
 			list = append(list, Member{Target{Address: a.Address, Account: a.ID}, true})
 		}
 	}

@@ -13,14 +13,15 @@ func TestConsoleManagesLists(t *testing.T) {
 	const all = "?address=all@example.org"
 	call(t, n, ops.UserSet, admin.UserRequest{Address: bobAddr, Info: map[string]string{"name": "Bob Müller"}})
 	u.logIn("alice").post("/aliases/new", "address", "all@example.org").expect(422, "at least one member")
-	u.post("/aliases/new", "address", "all@example.org", "everyone", "on").expect(200, "was created", "2 members", "Bob Müller", "Only members.", "!Remove everyone")
-	u.post("/aliases/members/add"+all, "members", "zoe@example.ogr").expect(200, "3 members", "did you mean zoe@example.org?")
+	u.post("/aliases/new", "address", "all@example.org", "everyone", "on").expect(200, "was created", "2 members", "Bob Müller", "Only members.", "!Stop including")
+	u.post("/aliases/members/add"+all, "members", "zoe@example.ogr").expect(200, "3 members", "you may have meant zoe@example.org")
 	u.get("/aliases/show"+all+"&q=MULL").expect(200, "3 members", "1 found", "Bob Müller", "!Remove zoe@")
 
 	u.post("/aliases/senders/add"+all, "senders", "müller").expect(200, "Choose an account", bobAddr)
 	u.post("/aliases/senders/add"+all, "senders", "zoe@example.ogr").expect(404, "only accounts")
 	u.post("/aliases/senders/add"+all, "senders", bobAddr).expect(200, "Only the people named here", "Remove sender "+bobAddr)
 	u.post("/aliases/edit"+all, "members_only", "on", "version", u.hidden("version")).expect(200, "Changes saved", "3 members", "Remove sender "+bobAddr)
+	u.get("/accounts/leave?address="+bobAddr).expect(200, "all@example.org (named sender)")
 	u.get("/aliases/export").expect(200, "true,true,true,"+bobAddr)
 	replaceBob(t, n)
 	u.get("/aliases/show"+all).expect(200, "Nobody can post", "3 members", "!Müller")
@@ -31,7 +32,7 @@ func TestConsoleManagesLists(t *testing.T) {
 	u.post("/aliases/everyone"+all, "confirmed", "yes").expect(200, "1 member<", "Add everyone in this domain")
 	u.post("/aliases/edit"+all, "version", u.hidden("version")).expect(200, "Anyone, also from outside")
 	u.post("/aliases/everyone"+all, "everyone", "on", "confirmed", "yes").expect(200, "3 members", "Only members.")
-	u.post("/aliases/members/remove"+all+"&member=zoe@example.ogr").expect(200, "2 members", "!did you mean")
+	u.post("/aliases/members/remove"+all+"&member=zoe@example.ogr").expect(200, "2 members", "!may have meant")
 }
 
 // senderCases returns the cases of TestRoles for an operation on named senders.

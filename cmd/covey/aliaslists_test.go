@@ -12,7 +12,7 @@ func TestListOfEveryoneWithNamedSenders(t *testing.T) {
 		{line: "domain add acme.test"}, {line: "user add ann@acme.test"},
 		{line: "alias add all@acme.test --everyone"}, {line: "user add bob@acme.test"},
 		{line: "alias show all@acme.test", out: "2, including everyone in acme.test who can post members"},
-		{line: "alias members add all@acme.test zoe@acme.tset", warning: "did you mean zoe@acme.test?"},
+		{line: "alias members add all@acme.test zoe@acme.tset", warning: "you may have meant zoe@acme.test"},
 		{line: "alias members list all@acme.test", out: "@acme.test zoe@acme.tset"},
 		{line: "alias members list all@acme.test --search BO", out: "NAME bob@acme.test account"},
 		{line: "alias set all@acme.test --senders ann@acme.test,bob@acme.test"},

@@ -126,7 +126,7 @@ type aliasMember struct {
 	Address   string           `json:"address"`
 	Name      string           `json:"name,omitempty"`
 	Kind      admin.MemberKind `json:"kind" enum:"account,alias,external,missing"`
-	Automatic bool             `json:"automatic" doc:"It is a member as one of everyone in the domain, and not as a target."`
+	Automatic bool             `json:"automatic" doc:"It is a member as one of everyone in the domain, so it cannot be removed."`
 }
 
 type aliasMembers struct {

@@ -75,6 +75,10 @@ func (s *Server) memberships(ctx context.Context, a directory.Account) ([]admin.
 	for _, addr := range everyone {
 		add(admin.SettingList, aliasName(addr)+" (everyone in the domain, except for disabled accounts)")
 	}
+	postsTo, sendersErr := s.cfg.Directory.AliasesWithSender(a)
+	for _, addr := range postsTo {
+		add(admin.SettingList, aliasName(addr)+" (named sender)")
+	}
 	shares, err := s.Shares(ctx, a.Address.String())
 	for _, share := range shares {
 		if share.Delegate == a.Address.String() {
@@ -82,7 +86,7 @@ func (s *Server) memberships(ctx context.Context, a directory.Account) ([]admin.
 			add(admin.SettingAccess, rights+" to the mailbox of "+share.Address+map[bool]string{true: ", and can send as it"}[share.SendAs])
 		}
 	}
-	return list, cmp.Or(aliasesErr, everyoneErr, err)
+	return list, cmp.Or(aliasesErr, everyoneErr, sendersErr, err)
 }
 
 // scheduledMail lists the account's messages whose time has not come, or that are held.

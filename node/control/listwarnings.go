@@ -115,7 +115,7 @@ func (s *Server) typoWarnings(ctx context.Context, a directory.Alias) (warnings 
 	for _, t := range external {
 		if i := slices.IndexFunc(own, func(name string) bool { return oneTypoApart(t.Domain, name) }); i >= 0 && len(warnings) < maxWarnings {
 			meant := covey.Address{Local: t.Local, Domain: own[i]}
-			warnings = append(warnings, fmt.Sprintf("mail for %s goes to another server; did you mean %s?", t, meant))
+			warnings = append(warnings, fmt.Sprintf("mail for %s goes to another server; you may have meant %s", t, meant))
 		}
 	}
 	return warnings

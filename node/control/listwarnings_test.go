@@ -49,8 +49,8 @@ func TestWarningsAndMembersCoverOnlyTheCallersDomains(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	expectWarnings(operator, t, s, "typos@acme.example", "mean ann@acme.example?", "mean eve@rival.example?")
-	expectWarnings(own, t, s, "typos@acme.example", "mean ann@acme.example?")
+	expectWarnings(operator, t, s, "typos@acme.example", "meant ann@acme.example", "meant eve@rival.example")
+	expectWarnings(own, t, s, "typos@acme.example", "meant ann@acme.example")
 	expectWarnings(own, t, s, "open@acme.example", "includes all@acme.example, so it rejects")
 	expectWarnings(operator, t, s, "group@rival.example", "all@acme.example, which is for members only")
 	expectWarnings(operator, t, s, "all@acme.example", "part of group@rival.example")

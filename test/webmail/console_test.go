@@ -244,7 +244,7 @@ func (c *adminConsole) visitOtherPages() {
 	c.click("Add everyone")
 	c.click("Add members", "members", "zoe@example.cmo")
 	c.click("Add senders", "senders", operator)
-	c.shows("Everyone in example.com is on this list", "did you mean zoe@example.com?", "Only the people named here")
+	c.shows("Everyone in example.com is on this list", "you may have meant zoe@example.com", "Only the people named here")
 	c.look("alias")
 
 	c.visit("/accounts/import")

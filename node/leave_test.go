@@ -89,10 +89,17 @@ func TestLeave(t *testing.T) {
 	expectQueue(t, n, "after the removal")
 }
 
-func TestEnablingEndsTheLeavingReply(t *testing.T) {
+func TestLeavingReplyReachesRemoteSendersUntilEnabled(t *testing.T) {
 	t.Parallel()
-	n := withUsers(t, config(t.TempDir()))
-	call(t, n, ops.UserLeave, admin.LeaveRequest{Address: aliceAddr, Disable: true, Reply: new("Gone.")})
+	cfg := config(t.TempDir())
+	remote := outside(t, &cfg)
+	n := withUsers(t, cfg)
+	call(t, n, ops.UserLeave, admin.LeaveRequest{Address: aliceAddr, Disable: true, Reply: new("Gone."), Forward: &[]string{"home@outside.example"}})
+	dial(t, n, "smtp").say("EHLO client.example.net", "250 ", "MAIL FROM:<carol@outside.example>", "250", "RCPT TO:<"+aliceAddr+">", "250",
+		"DATA", "354", "From: carol@outside.example\r\nTo: "+aliceAddr+"\r\nSubject: order\r\n\r\nbody\r\n.", "250", "QUIT", "221")
+	servertest.WaitFor(t, "the message is answered and forwarded", func() bool {
+		return remote.Copies("carol@outside.example", "Gone.") == 1 && remote.Copies("home@outside.example", "Subject: order") == 1
+	})
 	for _, want := range []string{"Gone.", ""} {
 		if got := call(t, n, ops.UserLeaving, admin.Name{Name: aliceAddr}).Reply; got != want {
 			t.Errorf("reply %q, want %q", got, want)

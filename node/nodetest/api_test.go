@@ -147,7 +147,7 @@ func TestAPIQueueTraceAndUndelete(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.WaitFor("the deleted messages are listed", func() bool { return len(op.list("/accounts/u0@example.org/deleted?", 2, "folder")) == 3 })
-	op.want(400, "POST /accounts/u0@example.org/undelete", `{"to_inbox":true,"into":"u1@example.org"}`)
+	op.want(422, "POST /accounts/u0@example.org/undelete", `{"to_inbox":true,"into":"u1@example.org"}`)
 	op.want(200, "POST /accounts/u0@example.org/undelete", `{"to_inbox":true,"dry_run":true}`, `"messages":3`)
 	op.want(200, "POST /accounts/u0@example.org/undelete", "", `"messages":3`)
 	op.want(204, "DELETE /accounts/u1@example.org", "")

@@ -227,9 +227,9 @@ func TestUnsaved(t *testing.T) {
 	script(t, ctx, `document.querySelector("[formaction='/send']").click()`)
 	until(t, ctx, `document.querySelector(".state.bad")!==null`)
 	until(t, ctx, `document.body.innerText.includes("reach the server.")`)
-	if got := ask(t, ctx, chromedp.Evaluate[bool](`{const e=new Event("beforeunload",{cancelable:true});dispatchEvent(e);e.defaultPrevented&&document.querySelector("textarea").value==="Much work"}`)); !got {
-		t.Error("the page can be left without a question")
-	}
+	// That notice can come from the event stream, before the page has found that it cannot send.
+	until(t, ctx, `!dispatchEvent(new Event("beforeunload",{cancelable:true}))`)
+	wantValue(t, ctx, posted("text"), "Much work")
 }
 
 // TestFormatting: a letter with bold letters and a list arrives as HTML and as text, and is still that after it was

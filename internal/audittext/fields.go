@@ -43,7 +43,7 @@ func unloggedLabel(field string) string {
 // hasState reports whether false is a value that was set, and not merely an option that was not used.
 func hasState(field string) bool {
 	s, ok := setting(field)
-	return ok && s.Default != "" || slices.Contains([]string{"list", "members_only", "keep_copy"}, field)
+	return ok && s.Default != "" || slices.Contains([]string{"list", "members_only", "everyone", "named_senders", "keep_copy"}, field)
 }
 
 func setting(field string) (settings.Setting, bool) {

@@ -23,7 +23,7 @@ func ownTrace(ctx context.Context, d *scope, r admin.TraceRequest, op Operation[
 	all, err := op(ctx, r)
 	kept := []admin.Traced{}
 	for _, e := range all.Entries {
-		if e.Subject != "" && d.involvesAdmin(ctx, e) {
+		if e.Subject != "" && d.involvesClosedMailbox(ctx, e) {
 			e.Subject = ""
 		}
 		had, sent := len(e.To), d.ownedAt(cmp.Or(e.Via, e.From), e.Time)
@@ -46,19 +46,22 @@ func ownTrace(ctx context.Context, d *scope, r admin.TraceRequest, op Operation[
 	return all, err
 }
 
-// involvesAdmin reports whether a traced message is from an account that has a role, or is delivered to
-// one now. A domain admin cannot read such an account's mail, and a subject may hold a login code.
-func (d *scope) involvesAdmin(ctx context.Context, e admin.Traced) bool {
+// involvesClosedMailbox reports whether a traced message is from an account that has a role, or is now
+// delivered to one, or through one of the scope's aliases to another domain. A domain admin cannot read
+// such mail, and a subject may hold a login code.
+func (d *scope) involvesClosedMailbox(ctx context.Context, e admin.Traced) bool {
 	dir := d.s.cfg.Directory
-	reachesAdmin := func(name string) bool {
+	closed := func(name string) bool {
 		addr, err := covey.ParseAddress(name)
 		if err != nil || !dir.Local(addr.Domain) {
 			return false
 		}
 		accounts, err := dir.Resolve(ctx, addr)
-		return err != nil && !errors.Is(err, covey.NotFound) || slices.ContainsFunc(accounts, func(a directory.Account) bool { return dir.IsAdmin(a.ID) })
+		return err != nil && !errors.Is(err, covey.NotFound) || slices.ContainsFunc(accounts, func(a directory.Account) bool {
+			return dir.IsAdmin(a.ID) || d.ownsAddress(name) && !d.ownsAddress(a.Address.String())
+		})
 	}
-	return reachesAdmin(e.User) || reachesAdmin(e.From) || slices.ContainsFunc(e.To, func(to admin.TracedRecipient) bool { return reachesAdmin(to.Address) })
+	return closed(e.User) || closed(e.From) || slices.ContainsFunc(e.To, func(to admin.TracedRecipient) bool { return closed(to.Address) })
 }
 
 // ownLocalQueue lists the deliveries that wait for the scope's accounts.

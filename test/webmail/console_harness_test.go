@@ -62,6 +62,7 @@ func newAdminConsoleOf(t *testing.T, nodes int) *adminConsole {
 	number := 0
 	c.Cluster = nodetest.Started(t, nodes, nodetest.Options{Configure: func(cfg *node.Config) {
 		number++
+		cfg.Limits.UndoSend = 0 // webmail sends immediately
 		cfg.Node.Hostname, cfg.Listen.Console = fmt.Sprintf("mx%d.example.org", number), []string{servertest.Address(t)}
 		cfg.Listen.HTTP = []string{servertest.Address(t)}
 		cfg.Outbound = node.OutboundConfig{

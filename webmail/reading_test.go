@@ -155,13 +155,13 @@ func TestPrintShowsQuotedText(t *testing.T) {
 	s.keep("INBOX", "Subject: Text\n\nYes.\n\n> Really?\n")
 	s.keep("INBOX", "Subject: HTML\nContent-Type: text/html\n\nYes.<blockquote type=\"cite\">Really?</blockquote>\n")
 	s.do("/show", url.Values{"show": {"dark"}})
-	const collapsed, inverted = `<details class="covey-quote"`, "filter:invert"
+	const collapsed, dark = `<details class="covey-quote"`, "html{color-scheme:dark}"
 	s.shows("/message?folder=INBOX&uid=1", collapsed)
 	s.shows("/message?folder=INBOX&uid=1&print=1", "Really?", "-"+collapsed)
-	s.shows("/frame?folder=INBOX&uid=2", collapsed, inverted)
+	s.shows("/frame?folder=INBOX&uid=2", collapsed, dark)
 	page := s.shows("/message?folder=INBOX&uid=2&print=1", "<iframe")
 	frame := regexp.MustCompile(`/frame\?[^"]*`).FindString(page)
-	s.shows(html.UnescapeString(frame), "Really?", "-"+collapsed, "-"+inverted)
+	s.shows(html.UnescapeString(frame), "Really?", "-"+collapsed, "-"+dark)
 }
 
 func TestPrintAndDownload(t *testing.T) {

@@ -46,6 +46,7 @@ var gaps = []struct {
 	{api, "not built yet: reviving or purging a removed account", "UserRevive UserPurge"},
 
 	{console, "reached through control.StartImport, which runs it in the background", "UserImport"},
+	{console, "UserSearch lists the accounts, with their names and last logins", "UserList"},
 	{console, "not built yet: importing a DKIM key, and moving an account", "KeyImport UserMove"},
 }
 

@@ -19,7 +19,9 @@ func TestUserSearchAndBulk(t *testing.T) {
 		temps = append(temps, fmt.Sprintf("t%04d@example.org", i))
 		file += temps[i] + ",Temp Worker\n"
 	}
-	ok(t, file, "user", "import", "-")
+	if r := covey(t, file, "user", "import", "-"); r.code != 0 { // it warns about the missing passwords
+		t.Fatal(r.err)
+	}
 	want := regexp.MustCompile(`^ADDRESS +NAME +LOGIN +TWO_FACTOR +LAST_LOGIN .*\njg@example.org +José García +yes +off +- .*\n$`)
 	if got := ok(t, "", "user", "list", "--search", "GARCIA"); !want.MatchString(got) {
 		t.Errorf("search:\n%s", got)

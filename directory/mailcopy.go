@@ -25,11 +25,14 @@ type MailCopy struct {
 	Repeat    bool      // an earlier copy was verified, so the colleague may have moved its messages
 	Requested time.Time // tells one request from the next
 
-	Who, Role, Via string // the administrator, as in an AuditEntry
+	By   Issuer // the administrator
+	Role string // as in an AuditEntry
 
 	// FromEpoch and ToEpoch are the accounts' SessionEpochs at the time of the request. They reveal that
 	// an account has since been restored, secured or given to someone else.
 	FromEpoch, ToEpoch []byte
+
+	restored int64 // lastRestore at the time of the request
 
 	State                 CopyState
 	Problem               string // why the copy has failed or, while it runs, why it is delayed
@@ -58,7 +61,7 @@ const (
 	mailCopyVersion = 1
 
 	maxMailCopies = 500 // per colleague; well below maxDumpedAuthenticators
-	maxCopyText   = 255 // bytes in Folder, Who and Problem, so that a MailCopy fits in maxAuthenticator
+	maxCopyText   = 255 // bytes in Folder, By.Name and Problem, so that a MailCopy fits in maxAuthenticator
 )
 
 func mailCopyName(from covey.AccountID) string {
@@ -67,11 +70,12 @@ func mailCopyName(from covey.AccountID) string {
 
 func (c MailCopy) encode() []byte {
 	b := wire.AppendBool(wire.AppendBool([]byte{mailCopyVersion, byte(c.State)}, c.Remove), c.Repeat)
-	for _, text := range []string{c.Folder, c.Who, c.Role, c.Via, c.Problem} {
+	for _, text := range []string{c.Folder, c.By.Name, c.Role, c.By.Via, c.Problem} {
 		b = wire.AppendBytes(b, textclean.Truncate(text, maxCopyText))
 	}
 	b = wire.AppendBytes(wire.AppendBytes(b, c.FromEpoch), c.ToEpoch)
-	for _, n := range []int64{c.Requested.UnixNano(), c.Updated.UnixNano(), c.Messages, c.Done, c.Bytes} {
+	b = wire.AppendBytes(wire.AppendUint(b, uint64(c.By.Account)), c.By.Stamp)
+	for _, n := range []int64{c.restored, c.Requested.UnixNano(), c.Updated.UnixNano(), c.Messages, c.Done, c.Bytes} {
 		b = wire.AppendInt(b, n)
 	}
 	return b
@@ -81,12 +85,11 @@ func (c MailCopy) encode() []byte {
 func decodeMailCopy(from, to covey.AccountID, value []byte) MailCopy {
 	r := wire.NewReader(value)
 	version := r.Byte()
-	c := MailCopy{
-		From: from, To: to, State: CopyState(r.Byte()), Remove: r.Bool(), Repeat: r.Bool(),
-		Folder: r.String(), Who: r.String(), Role: r.String(), Via: r.String(), Problem: r.String(),
-		FromEpoch: []byte(r.String()), ToEpoch: []byte(r.String()),
-		Requested: time.Unix(0, r.Int()).UTC(), Updated: time.Unix(0, r.Int()).UTC(), Messages: r.Int(), Done: r.Int(), Bytes: r.Int(),
-	}
+	c := MailCopy{From: from, To: to, State: CopyState(r.Byte()), Remove: r.Bool(), Repeat: r.Bool()}
+	c.Folder, c.By.Name, c.Role, c.By.Via, c.Problem = r.String(), r.String(), r.String(), r.String(), r.String()
+	c.FromEpoch, c.ToEpoch, c.By.Account, c.By.Stamp = []byte(r.String()), []byte(r.String()), covey.AccountID(r.Uint()), r.String()
+	c.restored, c.Requested, c.Updated = r.Int(), time.Unix(0, r.Int()).UTC(), time.Unix(0, r.Int()).UTC()
+	c.Messages, c.Done, c.Bytes = r.Int(), r.Int(), r.Int()
 	if r.End() != nil || version != mailCopyVersion || c.State > CopyFailed {
 		return MailCopy{From: from, To: to, State: CopyFailed, Problem: "the stored request is unreadable"}
 	}
@@ -140,6 +143,40 @@ func (s *Service) CheckNotCopying(from covey.AccountID) error {
 	return err
 }
 
+// CopyUnfinished reports whether a copy of an account's mail is running or has failed, or cannot be read.
+// A removed account may then have mail that was not copied, so only an administrator may purge it.
+func (s *Service) CopyUnfinished(from covey.AccountID) bool {
+	list, err := s.mailCopies(from)
+	return err != nil || slices.ContainsFunc(list, func(c MailCopy) bool { return c.Running() || c.State == CopyFailed })
+}
+
+// CheckNotReceiving returns InUse if removing an account would drop a copy to it that is running, or a
+// failed one that keeps its removed source from being purged.
+func (s *Service) CheckNotReceiving(to covey.AccountID) error {
+	list, err := s.MailCopies()
+	for _, c := range list {
+		if c.To != to {
+			continue
+		}
+		if c.Running() {
+			return covey.Errorf(covey.InUse, "%w", covey.Bound("a colleague's mail is being copied to the account; wait for that copy to end, or cancel it"))
+		}
+		if _, err := s.RetainedByID(c.From); c.State == CopyFailed && err == nil {
+			return covey.Errorf(covey.InUse, "%w", covey.Boundf("the copy of the removed account id:%d to this account has failed; recover or purge that account first", c.From))
+		}
+	}
+	return err
+}
+
+// lastRestore returns a value that changes when the cluster is restored or recovered. Either can undo
+// the cancellation of a copy.
+func (s *Service) lastRestore() (nanos int64) {
+	for _, a := range s.Ancestors() {
+		nanos = max(nanos, a.Left.UnixNano())
+	}
+	return nanos
+}
+
 // StartMailCopy stores a request, which replaces earlier ones for the same source. It sets the times,
 // the epochs and Repeat.
 func (s *Service) StartMailCopy(ctx context.Context, c MailCopy) error {
@@ -169,6 +206,7 @@ func (s *Service) StartMailCopy(ctx context.Context, c MailCopy) error {
 		return covey.Errorf(covey.Limit, "%s is already the destination of %d copies; remove their accounts, or choose another colleague", to.Address, others)
 	}
 	c.FromEpoch, c.ToEpoch, c.Requested, c.Updated = from.SessionEpoch(), to.SessionEpoch(), time.Now(), time.Now()
+	c.restored = s.lastRestore()
 	return s.updateControl(ctx, c.To, mailCopyName(c.From), func([]byte) []byte { return c.encode() })
 }
 
@@ -200,13 +238,14 @@ func (s *Service) DeleteMailCopy(ctx context.Context, c MailCopy) error {
 }
 
 // CopyAccounts returns the current state of a copy's accounts. The source has a time of removal if it
-// is retained. The error is Denied if either account is no longer the one that the request was about.
+// is retained. The error is Denied if either account is no longer the one that the request was about,
+// or if the cluster has been restored since.
 func (s *Service) CopyAccounts(c MailCopy) (from Retained, to Account, _ error) {
 	colleague, err := s.state.cachedCredentials(c.To)
 	if err != nil {
 		return from, to, err
 	}
-	same := bytes.Equal(colleague.SessionEpoch(), c.ToEpoch)
+	same := bytes.Equal(colleague.SessionEpoch(), c.ToEpoch) && c.restored == s.lastRestore()
 	source, err := s.state.cachedCredentials(c.From)
 	if err == nil {
 		from.Account, same = source.Account, same && bytes.Equal(source.SessionEpoch(), c.FromEpoch)

@@ -3,6 +3,7 @@ package mailbox
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox/uidset"
@@ -146,4 +147,8 @@ func holdsOwnMail(box *storage.Mailbox) bool {
 	return use == storage.Sent || use == storage.Drafts
 }
 
-func holdsGoodMail(box *storage.Mailbox) bool { return !holdsOwnMail(box) && !IsTrashOrJunk(box) }
+func holdsGoodMail(box *storage.Mailbox) bool {
+	// The copy of a colleague's mailbox has its own Junk and Trash, such as "ann@example.org/Junk".
+	last := storage.Mailbox{Name: box.Name[strings.LastIndexByte(box.Name, '/')+1:]}
+	return !holdsOwnMail(box) && !IsTrashOrJunk(box) && !IsTrashOrJunk(&last)
+}

@@ -24,10 +24,7 @@ func (n *Node) newFilterer() *filter.Sorter {
 		LimitPerKind: func() bool { return e.directory.Level() >= directory.LevelRecordLimits },
 		Actions:      func() bool { return e.directory.Level() >= directory.LevelTeam },
 		Filing:       func() bool { return e.directory.JunkSettings().Filing },
-		Disabled: func(id covey.AccountID) bool {
-			a, err := e.directory.ByID(context.Background(), id)
-			return err == nil && a.Disabled
-		},
+		Left:         func(id covey.AccountID) bool { return e.directory.LeavingReplyApplies(id) },
 		Uploaded: func(ctx context.Context, id covey.ShardID, body storage.Body) (io.ReaderAt, error) {
 			return e.mailboxes.Uploaded(ctx, id, body)
 		},

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
@@ -138,4 +140,63 @@ func TestConsoleLeaving(t *testing.T) {
 	u.post(page, "colleague", aliceAddr, "remove", "on", "confirmed", "yes").expect(http.StatusOK, "The copy was started")
 	awaitMailCopy(t, n, admin.MailCopy{Account: id})
 	u.get(fmt.Sprint(page, "&id=", uint64(id))).expect(http.StatusOK, "The copy is verified, and the account was removed", "!Hand over")
+}
+
+func TestCopyNeedsItsRequestersAuthority(t *testing.T) {
+	t.Parallel()
+	n := withUsers(t, config(t.TempDir()))
+	call(t, n, ops.DomainAdd, admin.Name{Name: rival})
+	call(t, n, ops.UserAdd, admin.UserRequest{Address: boss, Hash: new(cheapPassword)})
+	job := directory.MailCopy{From: credentialsOf(t, n, aliceAddr).ID, To: credentialsOf(t, n, bobAddr).ID, Folder: aliceAddr}
+	account := directory.Issuer{Via: "console", Name: boss, Account: credentialsOf(t, n, boss).ID, Stamp: time.Time{}.String()}
+	for _, tt := range []struct {
+		by     directory.Issuer
+		domain string
+		want   admin.CopyState
+	}{
+		{account, "example.org", admin.CopyVerified},
+		{directory.Issuer{Via: "api", Name: "revoked"}, "example.org", admin.CopyFailed},
+		{account, rival, admin.CopyFailed},
+	} {
+		call(t, n, ops.RoleSet, admin.RoleRequest{Address: boss, Role: admin.DomainAdmin, Domains: []string{tt.domain}})
+		job.By = tt.by
+		if err := n.engine.directory.StartMailCopy(t.Context(), job); err != nil {
+			t.Fatal(err)
+		}
+		if c := awaitMailCopy(t, n, admin.MailCopy{Account: job.From}); c.State != tt.want || c.State == admin.CopyFailed && !strings.Contains(c.Problem, "no longer allowed") {
+			t.Errorf("by %s, with an admin of %s: %+v", tt.by.Name, tt.domain, c)
+		}
+	}
+}
+
+func TestFailedCopyKeepsRemovedAccount(t *testing.T) {
+	t.Parallel()
+	n := withUsers(t, config(t.TempDir()))
+	const carl = "carl@example.org"
+	call(t, n, ops.UserAdd, admin.UserRequest{Address: carl, Hash: new(cheapPassword)})
+	dir, alice, other := n.engine.directory, credentialsOf(t, n, aliceAddr), credentialsOf(t, n, carl)
+	if err := dir.StartMailCopy(t.Context(), directory.MailCopy{From: alice.ID, To: credentialsOf(t, n, bobAddr).ID, State: directory.CopyFailed}); err != nil {
+		t.Fatal(err)
+	}
+	call(t, n, ops.UserRemove, admin.Name{Name: aliceAddr})
+	call(t, n, ops.UserRemove, admin.Name{Name: carl})
+	call(t, n, ops.ClusterSet, admin.Settings{KeepDeleted: new(int64(0))})
+	servertest.WaitFor(t, "the account that was removed later is purged", func() bool {
+		_, err := dir.RetainedByID(other.ID)
+		return errors.Is(err, covey.NotFound)
+	})
+	reported := func() bool {
+		return slices.ContainsFunc(call(t, n, ops.NodeStatus, admin.Empty{}).Warnings, func(f admin.Finding) bool { return f.Code == admin.CodeCopyFailed })
+	}
+	if _, err := dir.RetainedByID(alice.ID); err != nil || !reported() {
+		t.Fatalf("the account is purged (%v), or the status has no warning", err)
+	}
+	if _, err := try(t, n, ops.UserRemove, admin.Name{Name: bobAddr}); err == nil || !strings.Contains(err.Error(), "recover or purge") {
+		t.Fatalf("removing the colleague: %v", err)
+	}
+	call(t, n, ops.UserPurge, admin.Name{Name: fmt.Sprintf("id:%d", alice.ID)})
+	if reported() {
+		t.Error("the warning outlasts the purge")
+	}
+	call(t, n, ops.UserRemove, admin.Name{Name: bobAddr})
 }

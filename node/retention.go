@@ -40,7 +40,7 @@ func (n *Node) startPurger() {
 	e, compactInterval := &n.engine, time.Duration(n.cfg.Limits.CompactEvery)
 	p := retention.New(retention.Config{
 		Shards: e.shards, Directory: e.directory, Led: n.ledShards, Low: n.outOfSpace, Now: time.Now, Logger: n.cfg.Logger,
-		Journal: e.directory, Hostname: n.cfg.Node.Hostname,
+		Journal: e.directory, Keep: e.directory.CopyUnfinished, Hostname: n.cfg.Node.Hostname,
 		SyncDirectory: func(ctx context.Context) error { return e.host.ReadIndex(ctx, covey.DirectoryShard) },
 		Step:          n.cfg.Limits.DiskReserve,
 		StepInterval:  2 * compactInterval, // a segment may need one pass for a checkpoint and one for its removal

@@ -187,7 +187,7 @@ func (n *Node) newReplier() {
 	e := &n.engine
 	n.replier = filter.NewReplier(filter.ReplierConfig{
 		Local: e.shards.Local, Mailboxes: e.mailboxes, Directory: e.directory, Send: n.delivery.Answer, Hostname: n.cfg.Node.Hostname, Logger: n.cfg.Logger,
-		Sender: e.directory.ActiveSender, NotifyRejection: n.delivery.NotifyRejection,
+		Sender: e.directory.ActiveSender, NotifyRejection: n.delivery.NotifyRejection, Left: e.directory.LeavingReplyApplies,
 	})
 	n.metrics.MustRegister(n.replier.Collectors()...)
 }

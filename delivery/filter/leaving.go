@@ -16,7 +16,7 @@ import (
 
 // applyLeaving reports whether the administrator's reply is in effect, and if so applies it.
 func (x *run) applyLeaving() bool {
-	if !x.set.leaving.On || x.cfg.Disabled == nil || !x.cfg.Disabled(x.rcpt.Account) {
+	if !x.set.leaving.On || x.cfg.Left == nil || !x.cfg.Left(x.rcpt.Account) {
 		return false
 	}
 	x.set = &settings{vacation: x.set.leaving}
@@ -30,14 +30,14 @@ func (x *run) applyLeaving() bool {
 // the text. The error is Denied if the account may not send and the reply is not the administrator's.
 func (p *Replier) replyOwner(ctx context.Context, r storage.Reader, pending storage.Owed) (directory.Account, string, error) {
 	owner, denied := p.cfg.Sender(ctx, pending.Account)
-	if !errors.Is(denied, covey.Denied) || pending.Value[0] != pendingVacation {
+	if !errors.Is(denied, covey.Denied) || pending.Value[0] != pendingVacation || p.cfg.Left == nil || !p.cfg.Left(pending.Account) {
 		return owner.Account, rules.VacationKey, denied
 	}
 	a, err := p.cfg.Directory.ByID(ctx, pending.Account)
 	if err == nil {
 		_, err = r.Record(a.ID, storage.FilterRecord, rules.LeavingKey)
 	}
-	if errors.Is(err, covey.NotFound) || err == nil && !a.Disabled {
+	if errors.Is(err, covey.NotFound) {
 		err = denied
 	}
 	return a, rules.LeavingKey, err

@@ -16,8 +16,9 @@ func TestLeavingReply(t *testing.T) {
 	h := newHouse(t)
 	alice := &h.people["alice"][0]
 	h.people["team"][0].Disabled = true // people.ByID returns either entry
-	h.sorter.cfg.Disabled = func(covey.AccountID) bool { return alice.Disabled }
+	h.sorter.cfg.Left = func(covey.AccountID) bool { return alice.Disabled }
 	p := replier(h)
+	p.cfg.Left = h.sorter.cfg.Left
 	p.cfg.Sender = func(context.Context, covey.AccountID) (directory.Credentials, error) {
 		return directory.Credentials{}, covey.Errorf(covey.Denied, "the account is disabled")
 	}
@@ -51,5 +52,9 @@ func TestLeavingReply(t *testing.T) {
 	alice.Disabled = false
 	if got := h.sorted(h.command("erin@example.net", hello)); got.Recipients[1].Mailbox != "Junk" || slices.ContainsFunc(got.Filed, func(f storage.Filed) bool { return f.Note != nil }) {
 		t.Errorf("for an enabled account: %+v", got)
+	}
+	h.wants(nil, rules.Vacation{On: true, Text: "Away."})
+	if h.comes("frank@example.net", hello); slices.Contains(h.replies(p), "<> to frank@example.net") {
+		t.Error("the user's vacation reply has brought back a reply that is no longer in effect")
 	}
 }

@@ -60,6 +60,8 @@ type ReplierConfig struct {
 
 	// NotifyRejection is delivery.Service.NotifyRejection. If it is nil, such notices stay pending.
 	NotifyRejection func(ctx context.Context, r delivery.Rejection, text []byte, hash [16]byte) error
+
+	Left func(covey.AccountID) bool // as in SorterConfig
 }
 
 // A Replier sends the pending vacation replies and notices of the shards that this node leads.

@@ -68,8 +68,8 @@ type SorterConfig struct {
 	// AdmitRejection is delivery.Service.AdmitRejection. If it is nil, every rejected message is kept.
 	AdmitRejection func(context.Context, *delivery.Rejection) error
 
-	// Disabled reports whether an account is disabled. If it is nil, none is.
-	Disabled func(covey.AccountID) bool
+	// Left reports whether an administrator's reply for an account is in effect. If it is nil, none is.
+	Left func(covey.AccountID) bool
 
 	// TimeZone returns the zone of dates without :zone. It must be the same on all nodes. Default UTC.
 	TimeZone func() *time.Location

@@ -69,8 +69,8 @@ func (s *Server) issuerStamp(ctx context.Context, c Caller) (string, error) {
 	return secured.String(), err
 }
 
-// checkIssuer returns Denied unless the issuer of an invitation may still set the account's password.
-func (s *Server) checkIssuer(ctx context.Context, by directory.Issuer, a directory.Account) error {
+// issuerCaller returns an issuer with its current role, or Denied if it may no longer call the operation.
+func (s *Server) issuerCaller(ctx context.Context, by directory.Issuer, operation string) (Caller, error) {
 	c := Caller{Name: by.Name, Role: admin.Operator, Via: Via(by.Via), Account: by.Account}
 	if c.Via == ViaAPI {
 		t, _ := s.cfg.Directory.Token(by.Name) // refresh rejects a missing one
@@ -78,17 +78,22 @@ func (s *Server) checkIssuer(ctx context.Context, by directory.Issuer, a directo
 	}
 	c, err := s.refresh(ctx, c)
 	if err != nil {
+		return c, err
+	}
+	stamp, err := s.issuerStamp(ctx, c)
+	if err == nil && (stamp != by.Stamp || !s.May(c, operation)) {
+		err = errNotAllowed
+	}
+	return c, err
+}
+
+// checkIssuer returns Denied unless the issuer of an invitation may still set the account's password.
+func (s *Server) checkIssuer(ctx context.Context, by directory.Issuer, a directory.Account) error {
+	c, err := s.issuerCaller(ctx, by, admin.UserInvite)
+	if err != nil || c.Role != admin.DomainAdmin {
 		return err
 	}
-	switch stamp, err := s.issuerStamp(ctx, c); {
-	case err != nil:
-		return err
-	case stamp != by.Stamp || !s.May(c, admin.UserInvite):
-		return errNotAllowed
-	case c.Role == admin.DomainAdmin:
-		return (&scope{s, c.Domains}).changeLogin(WithCaller(ctx, c), a.Address.String())
-	}
-	return nil
+	return (&scope{s, c.Domains}).changeLogin(WithCaller(ctx, c), a.Address.String())
 }
 
 // OpenInvitation verifies the secret of an invitation and the authority of its issuer, and changes

@@ -21,13 +21,14 @@ import (
 
 func (s *Server) addLeavingOperations() {
 	add(s, ops.UserLeaving, readsCluster, byName(s.leaving), showOwnLeaver) // quotes filters and signatures
-	add(s, ops.UserLeave, changesOther, s.leave, leaveInScope)
+	add(s, ops.UserLeave, changesOther, withIssuer(s, s.leave), leaveInScope)
 	add(s, ops.UserCopy, reads, byName(s.mailCopy), ownMailCopy)
 }
 
 func newMailCopies(s *Server) *mailcopy.Service {
 	return mailcopy.New(mailcopy.Config{
 		Directory: s.cfg.Directory, Mail: transfer.NewClient(s.Transfer), Retain: s.retainLeaver, Explain: Message, Logger: s.log,
+		Authorize: s.authorizeCopy, ReviewScheduled: s.requestReview,
 		Leads: func() bool {
 			leader, _ := s.cfg.Table.Known(covey.DirectoryShard)
 			return leader == s.cfg.Folder.ID
@@ -39,7 +40,7 @@ func newMailCopies(s *Server) *mailcopy.Service {
 func (s *Server) RunMailCopies(ctx context.Context) { s.mailCopies.Run(ctx) }
 
 // leave applies a request step by step, so after an error some steps may have taken effect.
-func (s *Server) leave(ctx context.Context, r admin.LeaveRequest) (admin.MailCopy, error) {
+func (s *Server) leave(ctx context.Context, by directory.Issuer, r admin.LeaveRequest) (admin.MailCopy, error) {
 	if err := s.catchUp(ctx); err != nil { // an address may just have changed hands on another node
 		return admin.MailCopy{}, err
 	}
@@ -69,9 +70,8 @@ func (s *Server) leave(ctx context.Context, r admin.LeaveRequest) (admin.MailCop
 	if err != nil || r.CopyTo == "" {
 		return admin.MailCopy{}, err
 	}
-	c := CallerOf(ctx)
 	err = s.cfg.Directory.StartMailCopy(ctx, directory.MailCopy{
-		From: a.ID, To: colleague.ID, Folder: copyFolder(a.Address), Remove: r.Remove, Who: c.Name, Role: string(c.Role), Via: string(c.Via),
+		From: a.ID, To: colleague.ID, Folder: copyFolder(a.Address), Remove: r.Remove, By: by, Role: string(CallerOf(ctx).Role),
 	})
 	if err != nil {
 		return admin.MailCopy{}, err
@@ -129,9 +129,13 @@ func (s *Server) setLeavingReply(ctx context.Context, a directory.Account, text 
 	if err != nil {
 		return err
 	}
-	return s.cfg.Mailboxes.Account(a.ID, a.Shard, 0).PutRecords(ctx,
+	err = s.cfg.Mailboxes.Account(a.ID, a.Shard, 0).PutRecords(ctx,
 		storage.RecordChange{Kind: storage.FilterRecord, Key: rules.LeavingKey, Value: value},
 		storage.RecordChange{Op: storage.DropRecords, Kind: storage.ReplyRecord}) // those who got the vacation reply get this one too
+	if err != nil {
+		return err
+	}
+	return s.cfg.Directory.StampLeavingReply(ctx, a.ID)
 }
 
 // endLeaving turns off the reply of a disabled account that is about to be enabled. It would otherwise
@@ -153,8 +157,23 @@ func (s *Server) cancelMailCopy(ctx context.Context, id covey.AccountID) error {
 	return s.cfg.Directory.DeleteMailCopy(ctx, c)
 }
 
+// authorizeCopy returns Denied unless the administrator who requested a copy could request it now.
+func (s *Server) authorizeCopy(ctx context.Context, job directory.MailCopy, from, to directory.Account) error {
+	c, err := s.issuerCaller(ctx, job.By, admin.UserLeave)
+	if err == nil && c.Role == admin.DomainAdmin {
+		err = (&scope{s, c.Domains}).leave(WithCaller(ctx, c), admin.LeaveRequest{Address: from.Address.String(), CopyTo: to.Address.String()})
+	}
+	if errors.Is(err, covey.Denied) {
+		return covey.Errorf(covey.Denied, "the administrator who requested the copy is no longer allowed to")
+	}
+	return err
+}
+
 // retainLeaver removes an account in the name of the administrator who requested the copy.
 func (s *Server) retainLeaver(ctx context.Context, a directory.Account, c directory.MailCopy) error {
+	if err := s.cfg.Directory.CheckNotReceiving(a.ID); err != nil {
+		return err
+	}
 	retain := func(ctx context.Context, _ string) (admin.Removed, error) {
 		r, err := s.cfg.Directory.RetainAccount(ctx, a.Address)
 		if err == nil && r.ID != a.ID { // the command names an address, which has just changed hands
@@ -162,19 +181,26 @@ func (s *Server) retainLeaver(ctx context.Context, a directory.Account, c direct
 			return admin.Removed{}, cmp.Or(err, covey.Errorf(covey.Unavailable, "%s has a new owner", a.Address))
 		}
 		if err == nil {
-			s.reviewScheduled(ctx, r.Shard)
+			s.reviewScheduled(ctx, r.Shard) // before removeWith counts the held messages
 		}
 		return admin.Removed{}, err
 	}
-	call := s.newAuditCall(Caller{Name: c.Who, Role: admin.Role(c.Role), Via: Via(c.Via)}, admin.UserRemove, auditFields(s, admin.Name{Name: a.Address.String()}))
+	call := s.newAuditCall(Caller{Name: c.By.Name, Role: admin.Role(c.Role), Via: Via(c.By.Via)}, admin.UserRemove, auditFields(s, admin.Name{Name: a.Address.String()}))
 	return s.audited(ctx, changesDirectory, call, func(ctx context.Context) error {
 		_, err := s.removeWith(ctx, idName(a.ID), retain)
 		return err
 	})
 }
 
-// leaveInScope lets a domain admin copy mail only between mailboxes that they could open anyway.
 func leaveInScope(ctx context.Context, d *scope, r admin.LeaveRequest, op Operation[admin.LeaveRequest, admin.MailCopy]) (admin.MailCopy, error) {
+	if err := d.leave(ctx, r); err != nil {
+		return admin.MailCopy{}, err
+	}
+	return op(ctx, r)
+}
+
+// leave lets a domain admin copy mail only between mailboxes that they could open anyway.
+func (d *scope) leave(ctx context.Context, r admin.LeaveRequest) error {
 	err := d.changeLogin(ctx, r.Address)
 	if r.RemoveTokens {
 		err = errNotAllowed
@@ -189,8 +215,5 @@ func leaveInScope(ctx context.Context, d *scope, r admin.LeaveRequest, op Operat
 			}
 		}
 	}
-	if err != nil {
-		return admin.MailCopy{}, err
-	}
-	return op(ctx, r)
+	return err
 }

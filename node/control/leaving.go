@@ -116,6 +116,9 @@ func (s *Server) scheduledMail(ctx context.Context, a directory.Account) (list [
 }
 
 func (s *Server) leavingReply(ctx context.Context, a directory.Account) (text string, _ error) {
+	if !s.cfg.Directory.LeavingReplyApplies(a.ID) {
+		return "", nil
+	}
 	err := transfer.NewClient(s.Transfer).Records(ctx, transfer.Account{ID: a.ID, Shard: a.Shard}, func(r storage.Record) error {
 		if r.Kind != storage.FilterRecord || r.Key != rules.LeavingKey {
 			return nil
@@ -165,14 +168,20 @@ func (s *Server) mailCopy(ctx context.Context, name string) (admin.MailCopy, err
 func (s *Server) addCopyStatus(ctx context.Context, status *admin.Status) {
 	copies, _ := s.cfg.Directory.MailCopies() // the shard list reports a failed directory
 	for _, c := range copies {
-		if from, err := s.cfg.Directory.ByID(ctx, c.From); err == nil && c.State == directory.CopyFailed {
-			f := admin.Finding{
-				Check: "accounts", Status: admin.FindingProblem, Code: admin.CodeCopyFailed,
-				Message: "the mail of " + from.Address.String() + " could not be copied to a colleague", Fix: "see `covey user leave " + from.Address.String() + "`",
-			}
-			status.Warnings, status.Problems = append(status.Warnings, f), append(status.Problems, f.Line())
-			return
+		if c.State != directory.CopyFailed {
+			continue
 		}
+		f := admin.Finding{Check: "accounts", Status: admin.FindingProblem, Code: admin.CodeCopyFailed}
+		if from, err := s.cfg.Directory.ByID(ctx, c.From); err == nil {
+			f.Message, f.Fix = "the mail of "+from.Address.String()+" could not be copied to a colleague", "see `covey user leave "+from.Address.String()+"`"
+		} else if from, err := s.cfg.Directory.RetainedByID(c.From); err == nil {
+			f.Message = "the removed account " + from.Address.String() + " is kept because its mail could not be copied to a colleague"
+			f.Fix = "recover the account and repeat the copy, or delete its mail with `covey user remove --purge " + idName(c.From) + "`"
+		} else {
+			continue
+		}
+		status.Warnings, status.Problems = append(status.Warnings, f), append(status.Problems, f.Line())
+		return
 	}
 }
 

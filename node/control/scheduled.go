@@ -34,6 +34,12 @@ func (s *Server) scheduled() scheduled.Guard {
 // reviewScheduled has a shard's leader review its scheduled messages after an account has changed. A
 // failure is only logged, because reviewLed catches up.
 func (s *Server) reviewScheduled(ctx context.Context, shard covey.ShardID) {
+	if err := s.requestReview(ctx, shard); err != nil {
+		s.log.Warn("scheduled messages will be held, released or canceled when their shard is reachable", "shard", uint32(shard), "err", err)
+	}
+}
+
+func (s *Server) requestReview(ctx context.Context, shard covey.ShardID) error {
 	ctx, cancel := context.WithTimeout(ctx, sessionsTimeout)
 	defer cancel()
 	leader, err := s.cfg.Table.Leader(ctx, shard)
@@ -44,9 +50,7 @@ func (s *Server) reviewScheduled(ctx context.Context, shard covey.ShardID) {
 	case s.cfg.Directory.Level() >= directory.LevelBackup:
 		_, err = s.cfg.Links.Call(ctx, leader, cluster.MethodDrop, wire.AppendUint(wire.AppendUint(nil, uint64(shard)), reviewOnly))
 	}
-	if err != nil {
-		s.log.Warn("scheduled messages will be held, released or canceled when their shard is reachable", "shard", uint32(shard), "err", err)
-	}
+	return err
 }
 
 // noteDisabled lets the messages go that were due before an account was disabled. If it fails, they are

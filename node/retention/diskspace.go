@@ -107,7 +107,7 @@ func (p *Purger) removedAccounts(shards []covey.ShardID) (list []candidate, err 
 			return list, err
 		}
 		for _, a := range page {
-			if after = a; !slices.Contains(shards, a.Shard) {
+			if after = a; !slices.Contains(shards, a.Shard) || p.cfg.Keep != nil && p.cfg.Keep(a.ID) {
 				continue
 			}
 			c := candidate{shard: a.Shard, deleted: a.Removed, size: p.accountSize(a.Account) + entryOverhead, account: &a, last: len(list) == candidatePage-1}

@@ -32,6 +32,9 @@ type Config struct {
 	Shards    mailbox.Shards
 	Directory Directory
 
+	// Keep reports whether a removed account must be kept even if a disk runs low. It may be nil.
+	Keep func(covey.AccountID) bool
+
 	// SyncDirectory waits until Directory reflects every change committed before the call.
 	SyncDirectory func(context.Context) error
 

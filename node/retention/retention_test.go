@@ -135,3 +135,14 @@ func TestLowDiskPurgesOldestFirst(t *testing.T) {
 		t.Error("the removed account outlasted newer mail")
 	}
 }
+
+func TestLowDiskSparesUncopiedAccount(t *testing.T) {
+	f := newFixture(t)
+	f.removed, f.low = []directory.Retained{{Account: directory.Account{ID: 9, Shard: 1}, Removed: f.mail.Now()}}, []covey.ShardID{1}
+	for _, keep := range []bool{true, false} {
+		f.purger.cfg.Keep = func(covey.AccountID) bool { return keep }
+		if f.pass("with a low disk"); (f.removed != nil) != keep {
+			t.Fatalf("keep is %v, but the removed accounts are %v", keep, f.removed)
+		}
+	}
+}

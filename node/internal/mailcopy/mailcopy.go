@@ -7,7 +7,8 @@
 // comparison finds nothing missing. Memory is 16 bytes per copied message, and a few megabytes of buffers.
 //
 // Mail can arrive until the moment of removal. The account is therefore only retained at first, even if
-// the cluster keeps no removed accounts, and is compared once more. It cannot be purged until then.
+// the cluster keeps no removed accounts, and is compared once more. It cannot be purged until then, and
+// if the copy fails, it stays until an administrator purges it.
 //
 // The package checks no caller; package control does.
 package mailcopy
@@ -38,6 +39,12 @@ type Config struct {
 	Directory *directory.Service
 	Mail      *transfer.Client
 	Leads     func() bool // whether this node leads the directory
+
+	// Authorize returns Denied if the administrator who requested a copy may no longer do so.
+	Authorize func(_ context.Context, c directory.MailCopy, from, to directory.Account) error
+
+	// ReviewScheduled moves the scheduled messages of a shard's removed accounts to their Drafts.
+	ReviewScheduled func(context.Context, covey.ShardID) error
 
 	// Retain removes the source of a verified copy, but keeps its mail.
 	Retain func(context.Context, directory.Account, directory.MailCopy) error
@@ -154,10 +161,13 @@ func (j *job) run(ctx context.Context) error {
 	if err := j.confirm(ctx); err != nil && !errors.Is(err, errMoved) {
 		return err
 	}
+	if !j.from.Removed.IsZero() {
+		return j.copyRest(ctx)
+	}
 	if err := j.copyNew(ctx); err != nil {
 		return err
 	}
-	if j.Remove && j.from.Removed.IsZero() {
+	if j.Remove {
 		return j.remove(ctx)
 	}
 	return j.confirm(ctx)
@@ -171,10 +181,20 @@ func (j *job) remove(ctx context.Context) error {
 	if err := j.confirm(ctx); err != nil {
 		return err
 	}
-	if err := j.cfg.Retain(ctx, j.from.Account, j.MailCopy); err != nil {
-		return err
+	if j.from.Removed.IsZero() { // or else a former leader has just removed it
+		if err := j.cfg.Retain(ctx, j.from.Account, j.MailCopy); err != nil {
+			return err
+		}
 	}
 	if err := j.confirm(ctx); err != nil {
+		return err
+	}
+	return j.copyRest(ctx)
+}
+
+// copyRest finishes the copy of a removed source, including its scheduled messages.
+func (j *job) copyRest(ctx context.Context) error {
+	if err := j.cfg.ReviewScheduled(ctx, j.from.Shard); err != nil {
 		return err
 	}
 	if err := j.copyNew(ctx); err != nil {
@@ -228,6 +248,11 @@ func (j *job) confirm(ctx context.Context) error {
 	moved := from.Shard != j.from.Shard || to.Shard != j.to.Shard
 	if j.from, j.to = from, to; moved {
 		j.verified = make(map[folderID]covey.UID)
+	}
+	if from.Removed.IsZero() { // afterwards, stopping would only leave mail behind
+		if err := j.cfg.Authorize(ctx, j.MailCopy, from.Account, to); err != nil {
+			return err
+		}
 	}
 	switch {
 	case j.Remove && !from.Disabled && from.Removed.IsZero():

@@ -34,8 +34,10 @@ type fixture struct {
 	ann, bob directory.Account
 	added    int
 
-	beforeWrite  func() // runs before each request of the copy that changes a shard; may be nil
-	beforeRetain func() // may be nil
+	beforeWrite  func()       // runs before each request of the copy that changes a shard; may be nil
+	beforeRetain func()       // may be nil
+	review       func() error // stands for Config.ReviewScheduled; may be nil
+	denied       error        // the result of Config.Authorize
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -123,6 +125,13 @@ func (f *fixture) run() {
 	mail.RetryTimeout = 0
 	s := New(Config{
 		Directory: f.dir, Mail: mail, Leads: func() bool { return true }, Explain: error.Error, Logger: slog.New(slog.DiscardHandler),
+		Authorize: func(context.Context, directory.MailCopy, directory.Account, directory.Account) error { return f.denied },
+		ReviewScheduled: func(context.Context, covey.ShardID) error {
+			if f.review == nil {
+				return nil
+			}
+			return f.review()
+		},
 		Retain: func(ctx context.Context, a directory.Account, _ directory.MailCopy) error {
 			if f.beforeRetain != nil {
 				f.beforeRetain()
@@ -263,6 +272,12 @@ func TestAccountStaysUnlessTheCopyIsVerified(t *testing.T) {
 			_, err = f.dir.ReviveAccount(f.t.Context(), f.bob.ID, covey.Address{})
 			f.check(err)
 		}, directory.CopyFailed, "restored"},
+		{"cluster restored", func(f *fixture) {
+			f.check(f.dir.SetRestoredFrom(f.t.Context(), &directory.DumpHead{Cluster: "old"}))
+		}, directory.CopyFailed, "restored"},
+		{"authority lost", func(f *fixture) {
+			f.denied = covey.Errorf(covey.Denied, "not an admin")
+		}, directory.CopyFailed, "not an admin"},
 		{"folder too deep", func(f *fixture) {
 			f.add(f.ann, strings.Repeat("a/", storage.MaxNameDepth-1)+"a", "deep")
 		}, directory.CopyFailed, "levels"},
@@ -307,4 +322,35 @@ func TestCanceledCopyRemovesNothing(t *testing.T) {
 	if c, err := f.dir.MailCopyOf(f.ann.ID); !errors.Is(err, covey.NotFound) {
 		t.Errorf("the request is back: %+v, %v", c, err)
 	}
+}
+
+func TestCopyWaitsForScheduledMail(t *testing.T) {
+	f := newFixture(t)
+	f.check(f.dir.SetRestoredFrom(t.Context(), &directory.DumpHead{Cluster: "old"})) // an earlier restore does not matter
+	f.request(true)
+	f.review = func() error { return covey.Errorf(covey.Unavailable, "no leader") }
+	for range 2 {
+		f.run()
+		if err := f.dir.CheckNotCopying(f.ann.ID); !errors.Is(err, directory.ErrCopying) {
+			t.Fatalf("the account can be purged without a review: %v", err)
+		}
+	}
+	f.denied = covey.Errorf(covey.Denied, "not an admin") // too late to matter
+	f.review = func() error {
+		f.add(f.ann, "Drafts", "scheduled")
+		return nil
+	}
+	f.run()
+	f.expect(directory.CopyRemoved, "")
+	f.expectComplete()
+}
+
+func TestColleagueOfRunningCopyIsInUse(t *testing.T) {
+	f := newFixture(t)
+	f.request(true)
+	if err := f.dir.CheckNotReceiving(f.bob.ID); !errors.Is(err, covey.InUse) {
+		t.Errorf("during the copy: %v", err)
+	}
+	f.run()
+	f.check(f.dir.CheckNotReceiving(f.bob.ID))
 }

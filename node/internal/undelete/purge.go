@@ -1,6 +1,7 @@
 package undelete
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -21,7 +22,7 @@ func (s *Service) RemoveUser(ctx context.Context, name string) (admin.Removed, e
 	case s.cfg.Directory.Settings().KeepDeleted == 0:
 		return s.purgeCurrent(ctx, a)
 	}
-	if err := s.cfg.Directory.CheckNotCopying(a.ID); err != nil {
+	if err := s.checkCopies(a.ID); err != nil {
 		return admin.Removed{}, err
 	}
 	r, err := s.cfg.Directory.RetainAccount(ctx, a.Address)
@@ -47,7 +48,7 @@ func (s *Service) PurgeUser(ctx context.Context, name string) (admin.Removed, er
 }
 
 func (s *Service) purgeCurrent(ctx context.Context, a directory.Account) (admin.Removed, error) {
-	if err := s.cfg.Directory.CheckNotCopying(a.ID); err != nil {
+	if err := s.checkCopies(a.ID); err != nil {
 		return admin.Removed{}, err
 	}
 	d, err := s.cfg.Directory.RemoveAccount(ctx, a.Address)
@@ -57,6 +58,10 @@ func (s *Service) purgeCurrent(ctx context.Context, a directory.Account) (admin.
 	s.cfg.ReviewScheduled(ctx, d.Shard) // the purge would leave the messages that were held past their time
 	s.dropOrDefer(ctx, d)
 	return admin.Removed{ID: d.Account, Outside: s.cfg.IsExternal(ctx, a.Address)}, nil
+}
+
+func (s *Service) checkCopies(id covey.AccountID) error {
+	return cmp.Or(s.cfg.Directory.CheckNotCopying(id), s.cfg.Directory.CheckNotReceiving(id))
 }
 
 // PurgeRetained ends the retention of a removed account and deletes its mail.
@@ -92,8 +97,11 @@ func (s *Service) expireRetained(ctx context.Context, now time.Time) error {
 		if now.Before(s.DescribeRetained(r).KeptUntil) {
 			break
 		}
-		if _, err := s.cfg.Directory.PurgeAccount(ctx, r); errors.Is(err, covey.NotFound) || errors.Is(err, directory.ErrCopying) {
-			continue // revived or purged meanwhile, or still needed
+		if s.cfg.Directory.CopyUnfinished(r.ID) {
+			continue
+		}
+		if _, err := s.cfg.Directory.PurgeAccount(ctx, r); errors.Is(err, covey.NotFound) {
+			continue // revived or purged meanwhile
 		} else if err != nil {
 			return err
 		}

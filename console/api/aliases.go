@@ -129,7 +129,7 @@ type aliasMember struct {
 	Automatic bool             `json:"automatic" doc:"It is a member as one of everyone in the domain, so it cannot be removed."`
 }
 
-type aliasMembers struct {
+type pageOfMembers struct {
 	Items      []aliasMember `json:"items" nullable:"false"`
 	NextCursor string        `json:"next_cursor,omitempty" doc:"Requests the next page. Only the last page has none."`
 	Total      int           `json:"total" doc:"The number of members that are not missing, regardless of the search."`
@@ -141,13 +141,13 @@ type membersInput struct {
 	Paging
 }
 
-func (s *Server) listMembers(ctx context.Context, in *membersInput) (*response[aliasMembers], error) {
+func (s *Server) listMembers(ctx context.Context, in *membersInput) (*response[pageOfMembers], error) {
 	pos, err := in.position()
 	if err != nil {
 		return nil, err
 	}
 	found, err := call(ctx, s, ops.AliasMembers, admin.MembersRequest{Address: in.Address, Search: in.Search, After: pos.Key, Limit: in.Limit})
-	result := aliasMembers{Items: []aliasMember{}, Total: found.Total}
+	result := pageOfMembers{Items: []aliasMember{}, Total: found.Total}
 	for _, m := range found.Members {
 		result.Items = append(result.Items, aliasMember(m))
 	}

@@ -126,6 +126,8 @@ func (a *testAPI) requests() (list []testRequest) {
 		"create_alias":       `{"address":"new@rival.example","targets":["ann@own.example"]}`,
 		"import_accounts":    `{"file":"Email,Name\nnew@rival.example,New\n"}`,
 		"move_account":       `{"shard":1}`,
+		"leave":              `{"disable":true}`,
+		"change_accounts":    `{"action":"disable","addresses":["ann@rival.example"]}`,
 		"rename_account":     `{"address":"new@own.example"}`,
 		"set_password":       `{"password":"a long password"}`,
 		"set_sender":         `{"list":"block"}`,
@@ -261,6 +263,12 @@ func TestDomainAdminCannotReachOtherDomains(t *testing.T) {
 	own := a.token(admin.DomainAdmin, "own.example")
 	a.wantNoChange()
 	for _, r := range a.requests() {
+		if r.under("/accounts/bulk") { // it has a result for each account
+			if body := a.want(http.StatusOK, own, r.request, r.body).Body.String(); !strings.Contains(body, `"failed":1`) {
+				t.Errorf("%s: %s", r.request, body)
+			}
+			continue
+		}
 		// The queue routes select messages instead of rejecting requests; see TestAPIRoles in node/nodetest.
 		if !r.under("/queue") && (!r.reads() || r.operatorOnly() || r.under("/admins", "/settings", "/spam") || strings.Contains(r.request, "rival")) {
 			a.want(http.StatusForbidden, own, r.request, r.body)

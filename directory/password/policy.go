@@ -52,10 +52,15 @@ func (p Policy) Check(password string, owner Owner) error {
 		return reject("the password is too long or contains invalid characters")
 	}
 	folded := textclean.Fold(password)
-	if owner.dominates(folded) {
+	joined := withoutSeparators(folded)
+	if owner.dominates(folded) || owner.dominates(joined) {
 		return reject("the password is too similar to the account's name or address: choose another one")
 	}
 	common, err := isCommon(folded)
+	if err == nil && !common && joined != folded && utf8.RuneCountInString(joined) >= DefaultMinLength {
+		common, err = isCommon(joined)
+		common = common || isPattern(joined)
+	}
 	if common || isPattern(folded) {
 		return reject("the password is too common or easy to guess: choose another one, such as several unrelated words")
 	}
@@ -80,6 +85,7 @@ func (o Owner) dominates(folded string) bool {
 	labels := strings.Split(textclean.Fold(o.Address.Domain), ".")
 	words = append(words, labels[:max(1, len(labels)-1)]...) // "com" and "net" are parts of ordinary words
 	words = append(words, textclean.Fold(o.Address.String()), strings.Join(strings.FieldsFunc(textclean.Fold(o.Name), isSeparator), ""))
+	words = append(words, withoutSeparators(textclean.Fold(o.Address.Domain)))
 	slices.SortFunc(words, func(a, b string) int { return len(b) - len(a) })
 	rest := folded
 	for _, word := range words {
@@ -88,6 +94,12 @@ func (o Owner) dominates(folded string) bool {
 		}
 	}
 	return rest != folded && utf8.RuneCountInString(rest) < DefaultMinLength
+}
+
+// withoutSeparators removes what people put between words, which makes a password no harder to guess.
+// Other symbols do, so they stay.
+func withoutSeparators(s string) string {
+	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(".,-_", r) }), "")
 }
 
 func isSeparator(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }

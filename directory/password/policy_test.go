@@ -17,14 +17,14 @@ func TestPolicy(t *testing.T) {
 	for want, passwords := range map[string][]string{
 		"": {
 			"another one", "correct horse battery staple", "tq7#vbn2", "春眠不覚暁処処聞", "83920174", "comet network", "password is not my password",
-			"jose rides a green tandem", strings.Repeat("long and windy ", 60),
+			"jose rides a green tandem", "a green tandem", "tq7-vbn2", strings.Repeat("long and windy ", 60),
 		},
 		"too short":          {"", "a", "tq7#vbn", "春眠不覚暁処処"},
 		"invalid characters": {"tq7#vbn2\x00", "tq7#vbn2\xff", strings.Repeat("long and windy ", 70)},
-		"name or address":    {"JoseNunez", "núñez2026!", "j.nunez@acmetools.com", "Acmetools1", "josejosejose", "covey123", "Nunez, José"},
+		"name or address":    {"JoseNunez", "núñez2026!", "j.nunez@acmetools.com", "Acmetools1", "josejosejose", "covey123", "Nunez, José", "José Núñez 1234567", "acmetools.com12345"},
 		"too common": {
 			"password", "PASSWORD", "Password1!", "P@ssw0rd", "Summer2026!", "iloveyou", "12345678", "passwordpassword", "pässword",
-			"aaaaaaaa", "xkxkxkxkx", "        ", "ääääääää", "lmnopqrstu", "9876543210", "qwertzuiop",
+			"aaaaaaaa", "xkxkxkxkx", "        ", "ääääääää", "lmnopqrstu", "9876543210", "qwertzuiop", "password password", "1-2-3-4-5-6-7-8",
 		},
 	} {
 		for _, text := range passwords {

@@ -76,9 +76,20 @@ func (q searchQuery) inDomain(domain string) (searchQuery, bool) {
 
 // matches reports whether an account matches the result of inDomain.
 func (q searchQuery) matches(local, name string) bool {
-	local, name = textclean.Fold(local), textclean.Fold(name)
+	local, name = searchable(local), searchable(name)
 	return !slices.ContainsFunc(q.localWords, func(w string) bool { return !startsWord(local, w) }) &&
 		!slices.ContainsFunc(q.words, func(w string) bool { return !startsWord(local, w) && !startsWord(name, w) })
+}
+
+var dropApostrophes = strings.NewReplacer("'", "", "’", "")
+
+// searchable folds a name or local part. One with an apostrophe is repeated without it, so that both
+// "brien" and "obrien" find O'Brien.
+func searchable(text string) string {
+	if text = textclean.Fold(text); strings.ContainsAny(text, "'’") {
+		return text + " " + dropApostrophes.Replace(text)
+	}
+	return text
 }
 
 func searchWords(text string) []string {

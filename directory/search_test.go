@@ -55,7 +55,7 @@ func TestSearchAccounts(t *testing.T) {
 		"ann":     "ann.lee ann", // not Joanna
 		"LEE, an": "ann.lee",
 		"jose":    "jg", "NÚÑ": "jg", "nunez garcia": "jg", "Jose\u0301": "jg",
-		"o'brien": "joanna", "strasse": "ann", "soren lukasz": "sk", "太郎": "yt", "42": "desk42", "+": "=1+1",
+		"o'brien": "joanna", "obrien": "joanna", "brien": "joanna", "strasse": "ann", "soren lukasz": "sk", "太郎": "yt", "42": "desk42", "+": "=1+1",
 		"ann garcia": "", "555": "", "%": "", "_": "",
 
 		"acme":                           "=1+1 ann.lee desk42 jg joanna ann",

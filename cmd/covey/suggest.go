@@ -21,6 +21,8 @@ var synonyms = map[string]string{
 var hints = map[string]string{
 	"user disable": "use covey user set ADDRESS --disable",
 	"user enable":  "use covey user set ADDRESS --enable",
+	"user find":    "use covey user list --search TEXT",
+	"user search":  "use covey user list --search TEXT",
 	"cluster join": "run covey serve --join HOST:PORT on the new node",
 	"node add":     "run covey serve --join HOST:PORT on the new node",
 	"stop":         "use systemctl stop covey, or press Ctrl-C in the node's terminal",

@@ -12,7 +12,7 @@ func TestWhatWasMeant(t *testing.T) {
 		"user create a@b.example": "covey user add?", "add user a@b.example": "covey user add?", "delete account a@b.example": "covey user remove?",
 		"user passwd a@b.example": "covey passwd?", "password a@b.example": "covey passwd?", "users list": "covey user?", "start": "covey serve?",
 		"cluster status": "covey status?", "queue flush": "covey queue retry?", "user disable a@b.example": "use covey user set ADDRESS --disable", "stop": "systemctl stop covey",
-		"erase": "covey compact --erase", "vacuum": "use covey compact",
+		"erase": "covey compact --erase", "vacuum": "use covey compact", "user find ann": "user list --search", "user search ann": "user list --search",
 		"list users": "covey user list?", "frobnicate": "unexpected argument frobnicate\n",
 		"user add a@b.example secret": "other users could see it on the command line", "user add a@b.example --password x": "on standard input",
 		"status --data": "--data requires a value\n", "user set a@b.example --quota": "--quota requires a value\n",

@@ -24,12 +24,14 @@ func (c *userListCmd) search(ctx context.Context, io stdio) error {
 	rows := [][]string{strings.Fields("ADDRESS NAME LOGIN TWO_FACTOR LAST_LOGIN MESSAGES SIZE")}
 	var users []admin.UserMatch
 	req, order, incomplete := admin.SearchRequest{Text: *c.Search, Logins: true}, c.order(), false
+	found := false
 	for more := true; more; {
 		page, err := ops.UserSearch.Call(ctx, client, req)
 		if err != nil {
 			return err
 		}
 		users, incomplete = append(users, page.Users...), incomplete || page.LoginsIncomplete
+		found = found || len(users) > 0
 		req.After, more = page.Next, page.Next != ""
 		if more && (order != nil || len(users) == 0) {
 			continue
@@ -52,6 +54,9 @@ func (c *userListCmd) search(ctx context.Context, io stdio) error {
 	}
 	if c.JSON {
 		return list.end()
+	}
+	if !found {
+		io.warn("no accounts match %q", *c.Search)
 	}
 	return nil
 }

@@ -26,6 +26,9 @@ func TestUserSearchAndBulk(t *testing.T) {
 	if got := ok(t, "", "user", "list", "--search", "GARCIA"); !want.MatchString(got) {
 		t.Errorf("search:\n%s", got)
 	}
+	if r := covey(t, "", "user", "list", "--search", "nobody"); r.code != 0 || !strings.Contains(r.err, "no accounts match") {
+		t.Errorf("without matches: %+v", r)
+	}
 	for text, want := range map[string]int{"worker": 1001, "": 1002, "nobody": 0} {
 		if got := decoded[[]admin.UserMatch](t, "", "user", "list", "--search", text, "--sort", "size"); got == nil || len(got) != want {
 			t.Errorf("the search for %q finds %d accounts, want %d", text, len(got), want)

@@ -33,6 +33,7 @@ type importPreview struct {
 	Hidden                 int // lines that are not in Rows
 	Ignored                []string
 	Guests                 int
+	SecondaryAddresses     bool
 
 	// File is the uploaded file, sealed because it has passwords. The browser holds it until the
 	// import is confirmed, which can then happen on any node.
@@ -102,7 +103,7 @@ func (v *request) fillPreview(p *importPreview, file *userfile.File) error {
 	if err != nil {
 		return err
 	}
-	p.Ignored, p.Guests = file.Ignored, len(file.Guests)
+	p.Ignored, p.Guests, p.SecondaryAddresses = file.Ignored, len(file.Guests), file.HasSecondaryAddresses()
 	for a, err := range file.All() {
 		row := importRow{Account: a, Password: describeSecret(a.Secret)}
 		if row.Secret = ""; err == nil {

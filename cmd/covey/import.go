@@ -115,6 +115,9 @@ func (c *userImportCmd) warn(std stdio, list *userfile.File) {
 		std.warn("%s contains no accounts: nothing to import", name)
 	}
 	warnIgnored(std, name, list.Ignored)
+	if list.HasSecondaryAddresses() {
+		std.warn("the secondary addresses (smtp:) in %s are not imported, and mail to them is rejected: create each with `covey alias add ADDRESS ACCOUNT`", name)
+	}
 	if len(list.Guests) > 0 {
 		std.warn("%s has %s from other organizations, the first on line %d: guests are skipped", name, plural(len(list.Guests), "guest"), list.Guests[0])
 	}

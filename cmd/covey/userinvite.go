@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -72,7 +73,9 @@ type linkFile struct {
 // the only copy.
 func createLinkFile(path string) (*linkFile, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
+	if errors.Is(err, os.ErrExist) {
+		return nil, fmt.Errorf("--invite: nothing was imported, because %s exists and may hold the only copy of earlier links: name another file, or omit --invite to keep the earlier links working", path)
+	} else if err != nil {
 		return nil, fmt.Errorf("--invite: nothing was imported: %w", err)
 	}
 	return &linkFile{file: f}, nil
@@ -91,6 +94,9 @@ func (f *linkFile) write(ctx context.Context, std stdio, client *admin.Client, l
 		std.warn("%s", links[0].Warning)
 	}
 	fmt.Fprintf(std.err, "%s written to %s; delete the file after passing on the links\n", plural(len(links), "invitation link"), f.file.Name())
+	if len(links) > 0 {
+		fmt.Fprintln(std.err, "any earlier links for these accounts no longer work, even if you have already sent them")
+	}
 	return nil
 }
 

@@ -21,10 +21,16 @@ func TestUserInvite(t *testing.T) {
 	}
 	ok(t, "", "cluster", "set", "--webmail-url", "https://mail.example.org")
 	const link = `https://mail\.example\.org/invite\?token=\d+-[A-Z2-7]{26}`
-	if got := covey(t, list, "user", "import", "-", "--invite", links); !strings.Contains(got.err, "1 invitation link written") {
+	if got := covey(t, list, "user", "import", "-", "--invite", links); !strings.Contains(got.err, "1 invitation link written") || !strings.Contains(got.err, "earlier links") {
 		t.Errorf("import: %+v", got)
 	}
-	fails(t, list, "user", "import", "-", "--invite", links)
+	if got := fails(t, list, "user", "import", "-", "--invite", links); !strings.Contains(got, "name another file") {
+		t.Errorf("with an existing file: %s", got)
+	}
+	const proxies = "User principal name,Proxy addresses\nbob@example.org,SMTP:bob@example.org+smtp:bi@example.org\n"
+	if got := covey(t, proxies, "user", "import", "-"); !strings.Contains(got.err, "secondary addresses") {
+		t.Errorf("with secondary addresses: %+v", got)
+	}
 	text, _ := os.ReadFile(links)
 	if info, err := os.Stat(links); err != nil || info.Mode().Perm() != 0o600 || !regexp.MustCompile(`\r\nbob@example.org,Bob Ito,`+link+`,`).Match(text) {
 		t.Errorf("the file is %v, %v:\n%s", info, err, text)

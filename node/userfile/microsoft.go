@@ -53,3 +53,9 @@ func primaryEnd(list string) int {
 func (r row) guest() bool {
 	return slices.ContainsFunc(r.cells, func(c cell) bool { return strings.Contains(c.text, "#EXT#@") && isAddress(c.text) })
 }
+
+// HasSecondaryAddresses reports whether an export from Microsoft 365 gives a user secondary addresses,
+// which are not imported.
+func (f *File) HasSecondaryAddresses() bool {
+	return len(f.columns.preferred) > 0 && slices.ContainsFunc(f.lines, func(line string) bool { return strings.Contains(line, "smtp:") })
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/control"
 )
 
 // A leavingPage shows what someone who leaves has. Once the account is removed, only Copy is set.
@@ -122,6 +123,15 @@ func (v *request) leaveEffects(account accountPage, req admin.LeaveRequest) (eff
 	add(req.CopyTo != "", "All mail will be copied to "+req.CopyTo+". Everyone who can open that mailbox can then read it.")
 	add(req.Remove, "Once the copy is verified, the account will be removed. Forwarding and the reply then end, and new mail is rejected.")
 	add(req.Remove && account.Origin != "", "The account will reappear unless you also remove it from the account source.")
+	lookups := control.LeaveLookups{
+		Domains: func(r admin.Empty) ([]admin.Domain, error) { return call(v, ops.DomainList, r) },
+		User:    func(r admin.Name) (admin.User, error) { return call(v, ops.UserShow, r) },
+		Leaving: func(r admin.Name) (admin.Leaving, error) { return call(v, ops.UserLeaving, r) },
+		Alias:   func(r admin.Name) (admin.Alias, error) { return call(v, ops.AliasShow, r) },
+	}
+	for _, warning := range lookups.Warnings(req) {
+		effects = append(effects, "Warning: "+strings.ReplaceAll(warning, "`", "")+".")
+	}
 	if disables {
 		return v.withOwnAccountWarning(account.Address, losesAccess, effects...)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/control"
 )
 
 type userLeaveCmd struct {
@@ -39,12 +40,21 @@ func (c *userLeaveCmd) Run(ctx context.Context, io stdio) error {
 	if req == (admin.LeaveRequest{}) {
 		return c.show(ctx, io)
 	}
+	req.Address = c.Address
+	lookups := control.LeaveLookups{
+		Domains: func(r admin.Empty) ([]admin.Domain, error) { return call(ctx, c.dataFlags, ops.DomainList, r) },
+		User:    func(r admin.Name) (admin.User, error) { return call(ctx, c.dataFlags, ops.UserShow, r) },
+		Leaving: func(r admin.Name) (admin.Leaving, error) { return call(ctx, c.dataFlags, ops.UserLeaving, r) },
+		Alias:   func(r admin.Name) (admin.Alias, error) { return call(ctx, c.dataFlags, ops.AliasShow, r) },
+	}
+	for _, warning := range lookups.Warnings(req) {
+		io.warn("%s", c.advice(warning))
+	}
 	if c.Remove && c.CopyTo != "" && !c.Yes && io.interactive() {
 		if err := io.confirm(ctx, fmt.Sprintf("This will disable %s, copy its mail to %s, and then remove it.", c.Address, c.CopyTo)); err != nil {
 			return err
 		}
 	}
-	req.Address = c.Address
 	job, err := call(ctx, c.dataFlags, ops.UserLeave, req)
 	if err != nil {
 		return err

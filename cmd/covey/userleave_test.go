@@ -2,6 +2,7 @@ package main
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/covey-mail/covey/node/admin"
@@ -28,4 +29,28 @@ func TestUserLeave(t *testing.T) {
 	leave(`^copied and verified 0 messages .* of bob@example.org\n$`, "--copy-to", bob)
 	leave(`account ann@example.org removed`, "--copy-to", bob, "--remove")
 	leave(`account ann@example.org removed`)
+}
+
+func TestUserLeaveWarnings(t *testing.T) {
+	const ann, bob, sales, news = "ann@example.org", "bob@example.org", "sales@example.org", "news@example.org"
+	t.Setenv("COVEY_NODE_DATA", serve(t))
+	ok(t, "", "domain", "add", "example.org")
+	ok(t, "", "user", "add", ann, "--no-password")
+	ok(t, "", "user", "add", bob, "--no-password")
+	ok(t, "", "alias", "add", sales, ann)
+	ok(t, "", "alias", "add", news, ann, bob)
+	ok(t, "", "alias", "senders", "add", news, ann)
+	ok(t, "", "user", "set", bob, "--disable")
+	r := covey(t, "", "user", "leave", ann, "--forward", "bob@exmaple.org", "--copy-to", bob, "--remove")
+	handOver := []string{"alias set " + sales + " " + bob, "alias senders add " + news + " " + bob}
+	for _, want := range append(handOver, "you may have meant "+bob, bob+" is disabled") {
+		if r.code != 0 || !strings.Contains(r.err, want) {
+			t.Errorf("no %q in %+v", want, r)
+		}
+	}
+	for _, command := range handOver {
+		if r := covey(t, "", strings.Fields(command)...); r.code != 0 {
+			t.Errorf("%s: %+v", command, r)
+		}
+	}
 }

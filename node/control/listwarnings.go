@@ -113,12 +113,20 @@ func (s *Server) typoWarnings(ctx context.Context, a directory.Alias) (warnings 
 		}
 	}
 	for _, t := range external {
-		if i := slices.IndexFunc(own, func(name string) bool { return oneTypoApart(t.Domain, name) }); i >= 0 && len(warnings) < maxWarnings {
-			meant := covey.Address{Local: t.Local, Domain: own[i]}
-			warnings = append(warnings, fmt.Sprintf("mail for %s goes to another server; you may have meant %s", t, meant))
+		if warning := typoWarning(t, own); warning != "" && len(warnings) < maxWarnings {
+			warnings = append(warnings, warning)
 		}
 	}
 	return warnings
+}
+
+// typoWarning returns a warning if an external address looks like one in the given domains, and otherwise "".
+func typoWarning(t covey.Address, own []string) string {
+	i := slices.IndexFunc(own, func(name string) bool { return oneTypoApart(t.Domain, name) })
+	if i < 0 {
+		return ""
+	}
+	return fmt.Sprintf("mail for %s goes to another server; you may have meant %s", t, covey.Address{Local: t.Local, Domain: own[i]})
 }
 
 // oneTypoApart reports whether two texts differ by one added, missing or wrong character, or by two

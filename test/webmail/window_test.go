@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 )
 
@@ -145,6 +147,28 @@ func TestPlainAgain(t *testing.T) {
 	got := strings.TrimSpace(ask(t, ctx, chromedp.Evaluate[string](`document.querySelector("[name=text]").value`)))
 	if want := "Plan\nJan | 120\nFeb | 45\n1. one\n2. two\n> yes\n> no\nsee that <https://example.org/x>, now"; got != want {
 		t.Errorf("got %q\nwant %q", got, want)
+	}
+
+	// Preformatted text and tabs keep their layout on their way through the browser's own clipboard.
+	command := func(name string) {
+		do(t, ctx, chromedp.Func(func(ctx context.Context, tab *chromedp.Target) error {
+			_, err := cdp.Call(ctx, tab, input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: "keyDown", Commands: []string{name}})
+			return err
+		}))
+	}
+	script(t, ctx, `document.querySelector("[name=text]").value="";document.querySelector(".format").click()`)
+	for _, source := range []string{`pre`, `div class="covey-text"`, `textarea`} {
+		script(t, ctx, `document.querySelector(".letter").insertAdjacentHTML("beforebegin",'<`+source+` id="source">a  b\n\n\tc\td');document.activeElement.blur();`+
+			`{const e=document.getElementById("source");e.select?(e.focus(),e.select()):getSelection().selectAllChildren(e)}`)
+		command("copy")
+		script(t, ctx, `document.getElementById("source").remove();document.querySelector(".rich").innerHTML="<div><br></div>";document.querySelector(".rich").focus()`)
+		command("paste")
+		until(t, ctx, `document.querySelector(".rich").textContent`)
+		script(t, ctx, `document.querySelector(".rich").innerHTML=new FormData(document.querySelector(".letter")).get("html")`) // what is sent
+		got := ask(t, ctx, chromedp.Evaluate[string](`richText.toText(document.querySelector(".rich"))`))
+		if want := "a  b\n\n    c    d"; got != want {
+			t.Errorf("pasted from <%s>: got %q, want %q", source, got, want)
+		}
 	}
 }
 

@@ -45,14 +45,21 @@
 		return e;
 	};
 
+	// isPreformatted reports whether a pasted element keeps its spaces and line breaks, given whether its parent does.
+	const isPreformatted = (n, inherited) => {
+		const value = n.getAttribute("style")?.match(/white-space(?:-collapse)?: *([a-z-]+)/)?.[1];
+		return value ? /^(pre|break-spaces)/.test(value) : n.tagName === "PRE" || inherited && n.tagName !== "TABLE";
+	};
+	const preformatted = (text) => text.split("\n").flatMap((line) => [document.createElement("br"), richText.lineElement(line).textContent]).slice(1);
+
 	// sanitize reduces pasted nodes to the elements that the editor supports. The image function returns
 	// the element for an image, given its data: URL and alternative text.
-	const sanitize = (nodes, image) => {
+	const sanitize = (nodes, image, pre = false) => {
 		const out = document.createDocumentFragment();
 		for (const n of nodes) {
-			if (n.nodeType === Node.TEXT_NODE) out.append(n.data);
+			if (n.nodeType === Node.TEXT_NODE) for (const part of pre ? preformatted(n.data) : [n.data]) out.append(part);
 			if (n.nodeType !== Node.ELEMENT_NODE || /^(SCRIPT|STYLE|TITLE|TEMPLATE|SVG|svg)$/.test(n.tagName)) continue;
-			const tag = {STRONG: "b", B: "b", EM: "i", I: "i", UL: "ul", OL: "ol", LI: "li", BLOCKQUOTE: "blockquote", BR: "br", P: "div", DIV: "div", TR: "div",
+			const tag = {STRONG: "b", B: "b", EM: "i", I: "i", UL: "ul", OL: "ol", LI: "li", BLOCKQUOTE: "blockquote", BR: "br", P: "div", DIV: "div", PRE: "div", TR: "div",
 				H1: "div", H2: "div", H3: "div", H4: "div", H5: "div", H6: "div", S: "s", DEL: "del", STRIKE: "s", U: "u", SUB: "sub", SUP: "sup", FONT: n.color && "font"}[n.tagName];
 			const inTable = /^(TABLE|CAPTION|THEAD|TBODY|TFOOT|TR|TD|TH)$/.test(n.tagName) && isDataTable(n.closest("table"));
 			if (!inTable && /^T[DH]$/.test(n.tagName) && n.previousElementSibling) out.append(" ");
@@ -61,7 +68,7 @@
 			const e = inTable ? tablePart(n) : link ? Object.assign(document.createElement("a"), {href: n.href}) : tag && !/font-weight: ?normal/.test(n.getAttribute("style")) ? document.createElement(tag) : out;
 			if (tag === "ol" || tag === "li") for (const name of ["start", "reversed", "type", "value"]) if (n.hasAttribute(name)) e.setAttribute?.(name, n.getAttribute(name));
 			if (tag === "font") e.setAttribute?.("color", n.color);
-			let inner = sanitize(n.childNodes, image);
+			let inner = sanitize(n.childNodes, image, isPreformatted(n, pre));
 			for (const [style, name] of [[/font-weight: ?(bold|[6-9]00)/, "b"], [/font-style: ?italic/, "i"], [/line-through/, "s"], [/text-decoration[^;]*underline/, "u"], [/vertical-align: ?super/, "sup"], [/vertical-align: ?sub/, "sub"]]) { // word processors use inline styles, which have no effect on this page
 				if (!style.test(n.getAttribute("style")) || tag === name || !n.textContent.trim() || inTable && !/^T[DH]$/.test(n.tagName)) continue;
 				const mark = document.createElement(name);
@@ -79,6 +86,8 @@
 		div.append(...nodes);
 		run("insertHTML", div.innerHTML + (div.lastElementChild?.matches("table") ? "<div><br></div>" : "")); // a line to continue on
 	};
+	// insertText replaces tabs with spaces. Browsers keep a tab with a style attribute, which serialize removes.
+	const insertText = (text) => run("insertText", text.replaceAll("\t", "\u00a0".repeat(4)));
 	// readClipboard returns what a paste event offers. Its images are empty unless they are all that it has.
 	const readClipboard = ({clipboardData}) => {
 		const source = clipboardData.getData("text/html"), plain = clipboardData.getData("text/plain"), files = [...clipboardData.files];
@@ -146,5 +155,5 @@
 		};
 	};
 
-	window.richEditor = {create, run, insert, applyStyles, readClipboard, sanitize, isDataTable, imageType, dataURL};
+	window.richEditor = {create, run, insert, insertText, applyStyles, readClipboard, sanitize, isDataTable, imageType, dataURL};
 })();

@@ -3,7 +3,7 @@
 (() => {
 	const rich = document.querySelector(".letter .rich");
 	if (!rich) return;
-	const {run, insert, applyStyles, readClipboard, sanitize, isDataTable, imageType, dataURL} = richEditor, {toText, fromLines} = richText;
+	const {insert, insertText, applyStyles, readClipboard, sanitize, isDataTable, imageType, dataURL} = richEditor, {toText, fromLines} = richText;
 	const form = rich.closest("form"), {text, subject} = form.elements, tools = form.querySelector(".tools"), format = form.querySelector(".format");
 	const html = form.appendChild(Object.assign(document.createElement("input"), {type: "hidden", name: "html", disabled: true}));
 	const source = richEditor.create(rich, tools, "Message");
@@ -119,7 +119,7 @@
 		e.preventDefault();
 		if (rich.hidden) startFormattingAtCursor();
 		if (images.length) return insert(...(await Promise.all(images.map(dataURL))).map((src) => pastedImage(src)));
-		if (!page) return run("insertText", plain);
+		if (!page) return insertText(plain);
 		if (storedImages(page).length) await loadImages(storedImages(page)); // they were copied before the editor held their data
 		insert(sanitize(page.childNodes, pastedImage));
 		if (storedImages(page).length) form.dispatchEvent(new Event("imageNotPasted")); // see write.js

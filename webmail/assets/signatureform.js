@@ -1,7 +1,7 @@
 // Replaces the signature fields in Settings with formatting editors. A logo is posted as a data: URL in the HTML.
 "use strict";
 (() => {
-	const {run, insert, applyStyles, readClipboard, sanitize, imageType, dataURL} = richEditor, {toText, lineElement} = richText;
+	const {run, insert, insertText, applyStyles, readClipboard, sanitize, imageType, dataURL} = richEditor, {toText, lineElement} = richText;
 	const maxWidth = 240, maxHeight = 120; // of a logo as it is shown, in CSS pixels
 
 	// logo returns an element for the image in a data: URL. It redraws an image that is too large to store.
@@ -56,7 +56,7 @@
 			e.preventDefault();
 			if (images.length) addLogo(images[0]);
 			else if (page) insert(sanitize(page.childNodes, (src, alt) => Object.assign(new Image(), {src, alt})));
-			else run("insertText", plain);
+			else insertText(plain);
 		});
 		text.form.addEventListener("formdata", (e) => {
 			e.formData.set(html.name, source());

@@ -148,6 +148,10 @@ func (v filtersHandler) filterForm(page filterPage) (err error) {
 		return err
 	}
 	page.Parts, page.How, page.MaxText, page.NoForwarding = partNames, comparisons, rules.MaxText, !v.s.cfg.Directory.UserForwarding()
+	if v.s.cfg.Directory.Level() < directory.LevelPeople { // an earlier version could get the form, and would save "lacks" as "contains"
+		page.Parts = slices.DeleteFunc(slices.Clone(partNames), func(p partName) bool { return p.Part == rules.Body })
+		page.How = slices.DeleteFunc(slices.Clone(comparisons), func(c comparison) bool { return c.Not })
+	}
 	if page.Problem == "" {
 		page.Forward = page.Rule.Forward.String()
 		for _, c := range page.Rule.When {

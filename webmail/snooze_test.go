@@ -155,5 +155,6 @@ func TestSnoozeAndBodyFiltersWaitForTheUpgrade(t *testing.T) {
 	} {
 		wantText(t, s.do(path, form).Body.String(), "server upgrade is complete")
 	}
+	s.shows("/settings/filters?edit=0", `value="has"`, `-value="lacks"`, `-value="isnot"`, "->Body<")
 	s.wantMessages("INBOX", 1)
 }

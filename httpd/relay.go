@@ -410,6 +410,10 @@ func (s *Server) serveRelay(w http.ResponseWriter) {
 	}
 }
 
+// maxRelayStreams limits the streams on one relay. It leaves room for the other node's unread
+// counters, and for streams that are still ending when their replacements begin.
+const maxRelayStreams = 2*maxStreams + maxUnreadCounters
+
 // handle starts or ends a stream. It returns false if a new stream would exceed the limit.
 func (b *relayServer) handle(ctx context.Context, l relayLine) bool {
 	b.mu.Lock()
@@ -420,7 +424,7 @@ func (b *relayServer) handle(ctx context.Context, l relayLine) bool {
 	if l.kind != relayBegin && l.kind != relayCount || b.cancels[l.id] != nil {
 		return true
 	}
-	if len(b.cancels) >= maxStreams {
+	if len(b.cancels) >= maxRelayStreams {
 		return false
 	}
 	ctx, b.cancels[l.id] = context.WithCancel(ctx)

@@ -77,7 +77,7 @@ func TestRelayIsFull(t *testing.T) {
 	busy.Go(func() { s.Accept(there) })
 	busy.Go(func() {
 		_, err := io.WriteString(here, "GET "+relayPath+" HTTP/1.1\r\nHost: node\r\nConnection: Upgrade\r\nUpgrade: "+relayProtocol+"\r\n\r\n")
-		for n := uint64(1); n <= maxStreams+1 && err == nil; n++ {
+		for n := uint64(1); n <= maxRelayStreams+1 && err == nil; n++ {
 			_, err = io.WriteString(here, relayLine{relayBegin, n, subscriber{client: s.browser, token: s.token}, 0}.String())
 		}
 		if err != nil {
@@ -99,7 +99,7 @@ func TestRelayIsFull(t *testing.T) {
 		if l.kind == eventChanged {
 			continue
 		}
-		if l.kind != eventNotLeader || l.id != maxStreams+1 {
+		if l.kind != eventNotLeader || l.id != maxRelayStreams+1 {
 			t.Errorf("%q", lines.Text())
 		}
 		break

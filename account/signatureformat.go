@@ -83,18 +83,43 @@ func (s Signatures) AllHTML() iter.Seq[string] { return maps.Values(s.html) }
 // SetFormatting stores the formatted versions of the default signature and of the signatures of some
 // aliases. Each takes effect while its text is the one stored by UpdatePreferences or SetSignatures.
 func (u *User) SetFormatting(ctx context.Context, main Signature, aliases map[covey.Address]Signature) error {
+	return u.setFormatting(ctx, signaturesByKey(main, aliases))
+}
+
+// CheckSignatures returns the error with which SetFormatting would reject the signatures. Call it
+// before storing their texts, because a new text invalidates the old formatting.
+func (u *User) CheckSignatures(ctx context.Context, main Signature, aliases map[covey.Address]Signature) error {
+	_, err := u.planFormatting(ctx, signaturesByKey(main, aliases))
+	return err
+}
+
+func signaturesByKey(main Signature, aliases map[covey.Address]Signature) map[string]Signature {
 	byKey := map[string]Signature{preferencesKey: main}
 	for addr, s := range aliases {
 		byKey[aliasKey(addr)] = s
 	}
-	return u.setFormatting(ctx, byKey)
+	return byKey
 }
 
 // setFormatting checks the limits, and then replaces each signature's records in a command of its own.
 func (u *User) setFormatting(ctx context.Context, byKey map[string]Signature) error {
-	records, err := u.mail.Records(ctx, storage.PreferencesRecord)
+	commands, err := u.planFormatting(ctx, byKey)
 	if err != nil {
 		return err
+	}
+	for _, changes := range commands {
+		if err := u.mail.ChangeRecords(ctx, changes...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// planFormatting checks the limits and the cluster level, and returns the changes for each signature.
+func (u *User) planFormatting(ctx context.Context, byKey map[string]Signature) ([][]storage.RecordChange, error) {
+	records, err := u.mail.Records(ctx, storage.PreferencesRecord)
+	if err != nil {
+		return nil, err
 	}
 	old, total, grows := joinFormatting(records), 0, false
 	for _, stored := range old {
@@ -103,10 +128,10 @@ func (u *User) setFormatting(ctx context.Context, byKey map[string]Signature) er
 	var commands [][]storage.RecordChange
 	for key, s := range byKey {
 		if s.Text, err = cleanSignature(s.Text); err != nil {
-			return err
+			return nil, err
 		}
 		if len(s.HTML) > maxSignatureHTML {
-			return covey.Errorf(covey.TooBig, "%w", covey.Bound("This signature has too much formatting."))
+			return nil, covey.Errorf(covey.TooBig, "%w", covey.Bound("This signature has too much formatting."))
 		}
 		if value := encodeFormatting(s); !bytes.Equal(value, old[key].value) {
 			total, grows = total+len(value)-len(old[key].value), grows || len(value) > len(old[key].value)
@@ -114,17 +139,12 @@ func (u *User) setFormatting(ctx context.Context, byKey map[string]Signature) er
 		}
 	}
 	if grows && total > maxFormatting {
-		return covey.Errorf(covey.TooBig, "%w", covey.Boundf("The signatures in a mailbox can use at most %d MB together. Use a smaller logo.", maxFormatting>>20))
+		return nil, covey.Errorf(covey.TooBig, "%w", covey.Boundf("The signatures in a mailbox can use at most %d MB together. Use a smaller logo.", maxFormatting>>20))
 	}
 	if grows && u.cfg.Directory.Level() < directory.LevelPeople { // an earlier version would send a message without its logo
-		return ErrUpgrading
+		return nil, ErrUpgrading
 	}
-	for _, changes := range commands {
-		if err := u.mail.ChangeRecords(ctx, changes...); err != nil {
-			return err
-		}
-	}
-	return nil
+	return commands, nil
 }
 
 func replaceFormatting(key string, oldKeys []string, value []byte) (changes []storage.RecordChange) {

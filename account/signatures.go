@@ -82,13 +82,21 @@ func (s Signatures) Delegate() (Signature, bool) {
 
 // Signatures returns the user's signatures. After an error, only Default is set.
 func (u *User) Signatures(ctx context.Context) (Signatures, error) {
+	return u.SignaturesWithin(ctx, func(int64) error { return nil })
+}
+
+// SignaturesWithin is like Signatures, but calls reserve with the stored size in bytes before it
+// decodes the formatting. If reserve fails, it returns the texts along with that error.
+func (u *User) SignaturesWithin(ctx context.Context, reserve func(size int64) error) (Signatures, error) {
 	s := Signatures{Default: u.Preferences().Signature, Own: make(map[covey.Address]string), Delegates: make(map[covey.AccountID]string)}
 	if d := u.account.Delegate; d != nil {
 		s.writer = d.ID
 	}
 	records, err := u.mail.Records(ctx, storage.PreferencesRecord)
 	texts := map[string]string{preferencesKey: s.Default}
+	var size int64
 	for _, r := range records {
+		size += int64(len(r.Value))
 		if text, ok := strings.CutPrefix(r.Key, signaturePrefix); ok {
 			if addr, err := covey.ParseAddress(text); err == nil {
 				s.Own[addr.Key()], texts[r.Key] = string(r.Value), string(r.Value)
@@ -98,6 +106,9 @@ func (u *User) Signatures(ctx context.Context) (Signatures, error) {
 				s.Delegates[covey.AccountID(id)], texts[r.Key] = string(r.Value), string(r.Value)
 			}
 		}
+	}
+	if err := reserve(size); err != nil {
+		return s, err
 	}
 	s.html = make(map[string]string)
 	for key, stored := range joinFormatting(records) {
@@ -160,10 +171,14 @@ func (u *User) SetDelegateSignature(ctx context.Context, s *Signature) error {
 	if err := u.dropFormerDelegates(ctx); err != nil {
 		return err
 	}
+	byKey := map[string]Signature{key: formatted}
+	if _, err := u.planFormatting(ctx, byKey); err != nil { // a rejected signature must not replace the old text
+		return err
+	}
 	if err := u.mail.ChangeRecords(ctx, change); err != nil {
 		return err
 	}
-	return u.setFormatting(ctx, map[string]Signature{key: formatted})
+	return u.setFormatting(ctx, byKey)
 }
 
 func (u *User) dropFormerDelegates(ctx context.Context) error {

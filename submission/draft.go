@@ -255,6 +255,9 @@ func (s *Session) appendDraft(ctx context.Context, folder string, d *Draft, prev
 		return storage.Placed{}, err
 	}
 	defer release()
+	if flags.Has(submitPending) && lacksLogo(d.HTML, images) {
+		return storage.Placed{}, errLogoGone
+	}
 	c.images = images
 	r, w := io.Pipe()
 	done := make(chan struct{})

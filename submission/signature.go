@@ -28,6 +28,7 @@ const logoIDSuffix = "@logo.invalid"
 var (
 	errLogoTooLarge = userError(covey.TooBig, fmt.Sprintf("The images in a signature can be at most %d KB in total.", MaxSignatureImages>>10))
 	errBadLogo      = userError(covey.Invalid, "An image in the signature is corrupt. Remove it and add it again.")
+	errLogoGone     = userError(covey.Invalid, "Not sent: a signature's logo is no longer available. Delete that signature from the message, or switch to plain text, and send it again.")
 
 	dataImage = regexp.MustCompile(`<img src="(?i:data):[^",]*,([^"]*)"`) // in sanitized HTML
 
@@ -73,6 +74,14 @@ func SignatureHTML(rich string) string {
 func logoID(encoded string) string {
 	sum := sha256.Sum256([]byte(encoded))
 	return hex.EncodeToString(sum[:16]) + logoIDSuffix
+}
+
+// lacksLogo reports whether the HTML refers to a signature's image that is not among the images.
+// This happens if the signature is changed before the draft is first stored.
+func lacksLogo(rich string, images []File) bool {
+	return slices.ContainsFunc(imageIDs(rich), func(id string) bool {
+		return strings.HasSuffix(id, logoIDSuffix) && !slices.ContainsFunc(images, func(f File) bool { return f.ContentID == id })
+	})
 }
 
 // logos returns the images of the account's signatures that have one of the given Content-IDs, and

@@ -175,6 +175,9 @@ func (v composeHandler) completePage(page *composePage, ask string) {
 	plain := v.preferences().Plain
 	// A draft stays in the editor that it was written in.
 	page.Formatting = !plain && (page.New || strings.TrimSpace(page.Text) == "") && (page.HTML != "" || fitsFormatting(page.Text))
+	if page.HTML == "" && strings.HasPrefix(page.Original, string(submission.Forward)+" ") && strings.Contains(page.Text, "\t") {
+		page.Formatting = false // the editor would replace the tabs with spaces
+	}
 	if plain && page.New && page.HTML != "" {
 		page.TextMode = true
 	}

@@ -16,10 +16,11 @@ const (
 	downloadMemory = 512 << 10 // one chunk of a message and copy buffers
 	contactsMemory = 8 << 20   // the whole address book, decoded and rendered
 
-	formFactor    = 8  // a form field is read, decoded, and encoded again
-	markupFactor  = 24 // HTML from the editor is sanitized and converted to text
-	summaryFactor = 24 // a summary is decoded into a tree of parts
-	textFactor    = 6  // a text part is read, converted to UTF-8 and tokenized
+	formFactor      = 8  // a form field is read, decoded, and encoded again
+	markupFactor    = 24 // HTML from the editor is sanitized and converted to text
+	summaryFactor   = 24 // a summary is decoded into a tree of parts
+	textFactor      = 6  // a text part is read, converted to UTF-8 and tokenized
+	signatureFactor = 6  // the records of a signature are joined, verified and searched for images
 
 	// largeRequest is the memory estimate above which an account's GET requests run one at a time.
 	// A slow download holds its memory until it ends, and one user must not exhaust the node's
@@ -128,6 +129,9 @@ func (v *request) reserveMessage(sum *message.Summary, encoded int) error {
 	}
 	return v.reserve(n)
 }
+
+// reserveSignatures reserves the memory to decode signatures, given their stored size.
+func (v *request) reserveSignatures(size int64) error { return v.reserve(signatureFactor * size) }
 
 // structureMemory estimates the memory for the MIME tree of a message whose summary has the given
 // encoded size. Converting header text to UTF-8 can triple its size.

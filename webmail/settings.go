@@ -176,6 +176,9 @@ func (v settingsHandler) saveMailSettings() error {
 	}
 	change(&page.Preferences)
 	if err == nil {
+		err = v.user().CheckSignatures(v.r.Context(), page.Main.Signature, aliasSignatures(page.Aliases))
+	}
+	if err == nil {
 		err = v.user().UpdatePreferences(v.r.Context(), change)
 	}
 	if err == nil {

@@ -66,12 +66,21 @@ func (v settingsHandler) signatureFields(s account.Signatures) (main signatureFi
 	return signatureField{Signature: s.Main(), Name: "signature", Label: "Signature"}, aliases
 }
 
+// aliasSignatures returns the signatures in the fields, by address.
+func aliasSignatures(aliases []signatureField) map[covey.Address]account.Signature {
+	all := make(map[covey.Address]account.Signature)
+	for _, f := range aliases {
+		all[f.alias] = f.Signature
+	}
+	return all
+}
+
 // saveSignatures stores everything but the text of the main signature, which is a preference.
 func (v settingsHandler) saveSignatures(main signatureField, aliases []signatureField) error {
 	var addresses []covey.Address
-	texts, formatted := make(map[covey.Address]string), make(map[covey.Address]account.Signature)
+	texts := make(map[covey.Address]string)
 	for _, f := range aliases {
-		addresses, formatted[f.alias] = append(addresses, f.alias), f.Signature
+		addresses = append(addresses, f.alias)
 		if f.Own {
 			texts[f.alias.Key()] = f.Text
 		}
@@ -79,7 +88,7 @@ func (v settingsHandler) saveSignatures(main signatureField, aliases []signature
 	if err := v.user().SetSignatures(v.r.Context(), addresses, texts); err != nil {
 		return err
 	}
-	return v.user().SetFormatting(v.r.Context(), main.Signature, formatted)
+	return v.user().SetFormatting(v.r.Context(), main.Signature, aliasSignatures(aliases))
 }
 
 // A delegateSignaturePage is the form for a delegate's own signature in a shared mailbox.

@@ -2,6 +2,7 @@ package webmail
 
 import (
 	"context"
+	"net/http"
 	"slices"
 
 	"github.com/covey-mail/covey"
@@ -13,7 +14,7 @@ import (
 // signatures returns the user's signatures. If they cannot be read, it returns the default one, so
 // that the user can still write.
 func (v composeHandler) signatures() account.Signatures {
-	s, err := v.user().Signatures(v.r.Context())
+	s, err := v.user().SignaturesWithin(v.r.Context(), v.reserveSignatures)
 	if err != nil {
 		v.s.log.Warn("cannot read signatures", "account", v.account.Address.String(), "err", err)
 	}
@@ -22,7 +23,9 @@ func (v composeHandler) signatures() account.Signatures {
 
 // signatureHTML implements submission.Client.Signatures.
 func (v composeHandler) signatureHTML(ctx context.Context) ([]string, error) {
-	s, err := v.user().Signatures(ctx)
+	defer func(r *http.Request) { v.r = r }(v.r)
+	v.r = v.r.WithContext(ctx) // saving can continue after the browser disconnects
+	s, err := v.user().SignaturesWithin(ctx, v.reserveSignatures)
 	return slices.Collect(s.AllHTML()), err
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/httpd"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/submission"
 )
@@ -57,6 +58,12 @@ func TestFormattedSignature(t *testing.T) {
 	s.shows("/write", "\n-- \nAl</textarea>", `-class="signature"`)
 	s.postDraft("/save", "id", id, "html", m[1])
 	s.shows("/source?folder=Drafts&uid=2", "Content-Type: image/png")
+	if w := s.postDraft("/send", "id", submission.NewID(), "to", "bob@example.org", "subject", "Hi", "html", "<div>My words</div>"+m[1]); w.Code != http.StatusBadRequest ||
+		!strings.Contains(w.Body.String(), "logo is no longer available") || !strings.Contains(w.Body.String(), "My words") {
+		t.Errorf("sending without the logo: status %d, %s", w.Code, w.Body)
+	}
+	s.keep("INBOX", "From: bob@example.net\nContent-Type: text/html\n\n<b>hi</b><img src=\"cid:stripped@logo.invalid\">\n")
+	s.shows("/write?answer=forward&folder=INBOX&uid=1", "-stripped") // it would prevent sending
 	save("signature", "Al")
 	if records, err := s.account().Records(t.Context(), storage.PreferencesRecord); err != nil || len(records) != 1 {
 		t.Errorf("%d records are left, error %v", len(records), err)
@@ -76,10 +83,20 @@ func TestSignaturesShareOneLimit(t *testing.T) {
 		if i%12 < 11 {
 			continue
 		}
+		form.Set("signature", fmt.Sprint("Main ", i))
 		if w := s.do("/settings/mail", form); strings.Contains(w.Body.String(), "at most 2 MB together") != (i > 11) {
 			t.Errorf("%d signatures: status %d", i+1, w.Code)
 		}
 		form = url.Values{"undo": {"0"}}
+	}
+	s.shows("/write", "\n-- \nMain 11</textarea>") // the rejected form changed nothing
+
+	s.cfg.Memory = memory.New(128<<20, 0)
+	if _, err := s.cfg.Memory.Reserve(t.Context(), 124<<20); err != nil {
+		t.Fatal(err)
+	}
+	if w := s.do("/picture?id=x@logo.invalid&letter="+submission.NewID(), nil); w.Code != http.StatusServiceUnavailable {
+		t.Errorf("reading 1 MB of signatures with 4 MiB left: status %d", w.Code)
 	}
 }
 
@@ -116,7 +133,7 @@ func TestDelegateSignature(t *testing.T) {
 		}
 		s.shows(prefix+"/write", tt.want)
 	}
-	s.shows(prefix+"/settings/signature", "<i>Alice</i>, Support")
+	s.shows(prefix+"/settings/signature", "<i>Alice</i>, Support", "-signatureform")
 	s.shows("/write", "-, Support")
 	stored, err := owner.Signatures(t.Context())
 	if err != nil || stored.For(support.Address) != "The team" || len(stored.Delegates) != 1 {
@@ -134,6 +151,8 @@ func TestChoiceOfEditor(t *testing.T) {
 	s.shows("/write?draft=1", "- data-formatting")
 	s.keep("INBOX", "From: bob@example.net\n\n"+strings.Repeat("a\n", 45_000)) // too long as HTML
 	s.shows("/write?answer=reply&folder=INBOX&uid=2", "- data-formatting")
+	s.keep("INBOX", "From: bob@example.net\n\na\tb\n")
+	s.shows("/write?answer=forward&folder=INBOX&uid=3", "a\tb", "- data-formatting")
 	s.shows(forward, `-<div class="rich" hidden></div>`)
 
 	s.do("/settings/mail", url.Values{"undo": {"0"}, "plain": {"1"}})

@@ -50,7 +50,8 @@
 		const value = n.getAttribute("style")?.match(/white-space(?:-collapse)?: *([a-z-]+)/)?.[1];
 		return value ? /^(pre|break-spaces)/.test(value) : n.tagName === "PRE" || inherited && n.tagName !== "TABLE";
 	};
-	const preformatted = (text) => text.split("\n").flatMap((line) => [document.createElement("br"), richText.lineElement(line).textContent]).slice(1);
+	const keepSpaces = (line) => richText.lineElement(line).textContent;
+	const preformatted = (text) => text.split("\n").flatMap((line) => [document.createElement("br"), keepSpaces(line)]).slice(1);
 
 	// sanitize reduces pasted nodes to the elements that the editor supports. The image function returns
 	// the element for an image, given its data: URL and alternative text.
@@ -86,8 +87,8 @@
 		div.append(...nodes);
 		run("insertHTML", div.innerHTML + (div.lastElementChild?.matches("table") ? "<div><br></div>" : "")); // a line to continue on
 	};
-	// insertText replaces tabs with spaces. Browsers keep a tab with a style attribute, which serialize removes.
-	const insertText = (text) => run("insertText", text.replaceAll("\t", "\u00a0".repeat(4)));
+	// insertText keeps runs of spaces, and tabs as spaces. Browsers keep a tab with a style attribute, which serialize removes.
+	const insertText = (text) => run("insertText", text.split("\n").map(keepSpaces).join("\n"));
 	// readClipboard returns what a paste event offers. Its images are empty unless they are all that it has.
 	const readClipboard = ({clipboardData}) => {
 		const source = clipboardData.getData("text/html"), plain = clipboardData.getData("text/plain"), files = [...clipboardData.files];

@@ -131,7 +131,7 @@ func (v *request) reserveMessage(sum *message.Summary, encoded int) error {
 }
 
 // reserveSignatures reserves the memory to decode signatures, given their stored size.
-func (v *request) reserveSignatures(size int64) error { return v.reserve(signatureFactor * size) }
+func (v composeHandler) reserveSignatures(size int64) error { return v.reserve(signatureFactor * size) }
 
 // structureMemory estimates the memory for the MIME tree of a message whose summary has the given
 // encoded size. Converting header text to UTF-8 can triple its size.

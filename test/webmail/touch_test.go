@@ -90,7 +90,7 @@ func TestTouch(t *testing.T) {
 	shot(t, ctx, "touch-archive")
 	f.up()
 	until(t, ctx, `!`+lunch+`&&`+text("archived"))
-	f.down(undo).up()
+	script(t, ctx, undo+`.click()`) // a tap might only stop the swipe's fling
 	until(t, ctx, lunch+`&&`+text("moved to Inbox"))
 	do(t, ctx, paper("dark"))
 	f.down(keys).move(-160, 0)

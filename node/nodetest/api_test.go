@@ -224,6 +224,7 @@ func TestAPIErrors(t *testing.T) {
 
 // apiBodies has a valid body for each operation that needs one. All concern example.org.
 var apiBodies = map[string]string{
+	"leave":           `{"copy_to":"u1@example.org"}`,
 	"import_accounts": `{"file":"Email,Name\nimported@example.org,New\n"}`,
 	"change_accounts": `{"action":"disable","addresses":["u0@example.org"]}`,
 	"set_share":       `{"send_as":true}`,
@@ -245,6 +246,9 @@ func TestAPIRoles(t *testing.T) {
 	op.want(201, "POST /aliases", `{"address":"team@example.org","targets":["u0@example.org","u1@example.org"]}`)
 	op.want(204, "DELETE /accounts/u7@example.org", "")
 	op.queueMail("u0@example.org", "bob@d0.example")
+	if r := op.do("POST /accounts/u0@example.org/leave", apiBodies["leave"]); r.status/100 != 2 { // so that there is a copy to show
+		t.Fatal(r.text)
+	}
 	other, readOnly := newAPIClient(t, op.n, admin.DomainAdmin, "other.example"), newAPIClient(t, op.n, admin.ReadOnly)
 	other.want(201, "POST /accounts", `{"address":"own@other.example","password":"a long password"}`)
 	id := op.list("/queue?", 1, "id")[0]
@@ -270,8 +274,8 @@ func TestAPIRoles(t *testing.T) {
 				op.want(200, request, "")
 			}
 			operatorOnly := under("/nodes", "/cluster", "/backups", "/tokens")
-			// A review quotes the user's filters and signatures.
-			if method == "get" && !operatorOnly && !under("/accounts/{address}/review") {
+			// These two quote the user's filters and signatures.
+			if method == "get" && !operatorOnly && !under("/accounts/{address}/review", "/accounts/{address}/leaving") {
 				readOnly.want(200, request, "")
 			} else {
 				readOnly.want(403, request, body)

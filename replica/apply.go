@@ -47,7 +47,7 @@ func (a applied) handle(l *loop) {
 func (l *loop) queueApply(g *group, m *raftpb.Message) {
 	w := task{entries: m.GetEntries(), responses: m.GetResponses()}
 	last := w.entries[len(w.entries)-1]
-	g.lastCommitted = position{last.GetIndex(), last.GetTerm()}
+	g.setLastCommitted(position{last.GetIndex(), last.GetTerm()})
 	changed := false
 	for _, e := range w.entries {
 		if e.GetType() != raftpb.EntryNormal {

@@ -56,7 +56,7 @@ type group struct {
 	announced          Leadership
 	term, vote         uint64 // from the hard state
 	committed          uint64
-	lastCommitted      position          // the last entry that is committed and on this node's disk
+	lastCommitted      position          // the last entry that is committed and on this node's disk; written under mu
 	restore            *restore          // nil unless the group is being restored from a backup
 	restoredAt         uint64            // index at which the restore finished
 	termStart          uint64            // as leader: first index of this term, or 0 if unknown

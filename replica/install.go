@@ -59,7 +59,7 @@ func (l *loop) install(g *group, m *raftpb.Message, mustSync bool) {
 	g.installing = &install{meta: meta, held: []heldAppend{{m, mustSync}}}
 	g.conf, g.confIndex = meta.GetConfState(), meta.GetIndex()
 	g.fetchesFull = 0
-	g.lastCommitted = position{meta.GetIndex(), meta.GetTerm()}
+	g.setLastCommitted(position{meta.GetIndex(), meta.GetTerm()})
 	g.publishMembers()
 	g.publish()
 	g.heldTasks++

@@ -91,6 +91,7 @@ func (a *Agent) report() (Report, error) {
 	r := Report{Copies: make(map[covey.ShardID]Copy), Members: make(map[covey.NodeID]string)}
 	roles := a.cfg.Directory.Standbys()
 	r.Paired, r.Permanent = roles.Pair.Partner(a.cfg.Folder.ID) != 0, slices.Contains(roles.Permanent, a.cfg.Folder.ID)
+	r.Seen = a.seenStarts()
 	growth := a.cfg.Directory.Growth()
 	r.Shards, r.Moved = covey.ShardID(growth.Shards), loadMoved(a.cfg.Directory)
 	for id := range max(a.cfg.Folder.HighestShard(a.cfg.Log.Groups()), covey.ShardID(growth.Target())) + 1 {
@@ -100,7 +101,8 @@ func (a *Agent) report() (Report, error) {
 		}
 		conf, _ := a.cfg.Log.Group(id).ConfState()
 		members := slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing(), conf.GetLearners())
-		r.Copies[id] = Copy{LogState: state, Left: len(members) > 0 && !slices.Contains(members, uint64(a.cfg.Folder.ID))}
+		sum := replica.EntrySum(a.cfg.Log.Group(id), state.LastIndex, state.LastTerm)
+		r.Copies[id] = Copy{LogState: state, Sum: sum, Left: len(members) > 0 && !slices.Contains(members, uint64(a.cfg.Folder.ID))}
 	}
 	for _, id := range a.cfg.Failed() {
 		c := r.Copies[id]

@@ -54,8 +54,9 @@ func (a *Agent) Recover(ctx context.Context, req admin.RecoverRequest) (admin.Re
 	for id := range all.highest() + 1 {
 		p.Shards = append(p.Shards, all.planShard(id))
 		_, c := all.newest(id)
-		p.Ends = append(p.Ends, directory.LogEnd{Index: c.LastIndex, Term: c.LastTerm})
+		p.Ends = append(p.Ends, directory.LogEnd{Index: c.LastIndex, Term: c.LastTerm, Sum: c.Sum})
 	}
+	p.Seen = all.seenStarts()
 	desc, err := a.describe(&p, all, moved)
 	desc.Takeover = takeover
 	if err != nil || len(req.Survivors) == 0 && !req.Start {

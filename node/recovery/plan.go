@@ -40,14 +40,18 @@ type Report struct {
 	// The node's role, according to its directory.
 	Paired    bool `json:"paired,omitempty"`
 	Permanent bool `json:"permanent,omitempty"` // a permanent standby
+
+	// Seen lists the starts of other nodes that the node has seen.
+	Seen []directory.NodeStart `json:"seen,omitempty"`
 }
 
 // A Copy is a node's replica of one shard. A node that was a member of the shard earlier has a Copy
 // without voters, which records only its term.
 type Copy struct {
 	replica.LogState
-	Failed bool `json:",omitempty"` // the replica has stopped with an error
-	Left   bool `json:",omitempty"` // the node is no longer a member, but has not deleted the replica yet
+	Failed bool   `json:",omitempty"` // the replica has stopped with an error
+	Left   bool   `json:",omitempty"` // the node is no longer a member, but has not deleted the replica yet
+	Sum    uint32 `json:",omitempty"` // replica.EntrySum of the last entry
 }
 
 // better reports whether a shard should continue from c rather than from other.
@@ -70,6 +74,9 @@ type Plan struct {
 	// Ends is indexed by shard ID, and says where the logs that continue have ended. It is empty in
 	// plans from versions without standbys.
 	Ends []directory.LogEnd `json:"ends,omitempty"`
+
+	// Seen lists the starts of the excluded nodes that a survivor has seen.
+	Seen []directory.NodeStart `json:"seen,omitempty"`
 }
 
 // A Shard is the plan for one Raft group. A lost shard has no voters.

@@ -2,11 +2,13 @@ package recovery
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/internal/lineage"
 	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/storage/seglog"
 )
@@ -22,20 +24,53 @@ func (p *Plan) UpdateEnds(self covey.NodeID, log *seglog.Log) error {
 		if err != nil {
 			return err
 		}
-		p.Ends[id] = directory.LogEnd{Index: state.LastIndex, Term: state.LastTerm}
+		sum := replica.EntrySum(log.Group(covey.ShardID(id)), state.LastIndex, state.LastTerm)
+		p.Ends[id] = directory.LogEnd{Index: state.LastIndex, Term: state.LastTerm, Sum: sum}
 	}
 	return nil
 }
 
-// RecordTakeover stores where the logs ended, if the plan excludes a main node, so that its later mail
-// can be merged. Call it before the directory has the new cluster ID. It can be repeated.
+// seenStarts returns the latest starts of other nodes that this node has seen.
+func (a *Agent) seenStarts() (starts []directory.NodeStart) {
+	const maxStarts = 1000 // a report must fit in a join call
+	r, err := lineage.Load(a.cfg.Folder)
+	if err != nil { // a rejoin can do without them, so this must not prevent a recovery
+		a.cfg.Logger.Warn("cannot read which starts of other nodes this node has seen", "err", err)
+		return nil
+	}
+	for _, node := range slices.Sorted(maps.Keys(r.Seen)) {
+		marks := r.Seen[node]
+		keep := min(len(marks), maxStarts/len(r.Seen))
+		for _, m := range marks[len(marks)-keep:] {
+			starts = append(starts, directory.NodeStart{Node: node, Boot: m.Boot, Nonce: m.Nonce})
+		}
+	}
+	return starts
+}
+
+// seenStarts returns the starts of the excluded nodes that any survivor has seen.
+func (all reports) seenStarts() (starts []directory.NodeStart) {
+	for _, node := range slices.Sorted(maps.Keys(all)) {
+		for _, s := range all[node].Seen {
+			if _, survives := all[s.Node]; !survives && !slices.Contains(starts, s) {
+				starts = append(starts, s)
+			}
+		}
+	}
+	return starts
+}
+
+// RecordTakeover stores where the logs ended, so that the later mail of the excluded nodes can be
+// merged. Call it before the directory has the new cluster ID. It can be repeated.
 func (p *Plan) RecordTakeover(ctx context.Context, dir *directory.Service) error {
-	main := lostMain(dir, p.Nodes())
-	if main == 0 || len(p.Ends) == 0 {
+	if len(p.Ends) == 0 {
 		return nil
 	}
 	former, _ := dir.Cluster()
-	return dir.RecordTakeover(ctx, directory.Takeover{Former: former, Main: main, Time: time.Now().UTC().Truncate(time.Second), Ends: p.Ends})
+	return dir.RecordTakeover(ctx, directory.Takeover{
+		Former: former, Main: lostMain(dir, p.Nodes()), Time: time.Now().UTC().Truncate(time.Second),
+		Survivors: p.Nodes(), Ends: p.Ends, Seen: p.Seen,
+	})
 }
 
 // lostMain returns the node outside survivors that may be its own majority, or 0. That is either node of

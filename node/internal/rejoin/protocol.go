@@ -65,6 +65,9 @@ type Server struct {
 	Transfer  transfer.CallFunc
 	DiskUsed  func() int64
 	Logger    *slog.Logger
+
+	// Rejoined is called when a node has been merged, and can no longer run. It may be nil.
+	Rejoined func(covey.NodeID)
 }
 
 // Serve is the handler of a join method. The caller is no longer a member, so it must have the key of

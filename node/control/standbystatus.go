@@ -59,7 +59,7 @@ func describeStandby(id covey.NodeID, shards []admin.Shard, pair pairView) *admi
 		}
 		r := sh.Replicas[i]
 		sb.Lag, sb.Silent = sb.Lag+r.Lag, sb.Silent || r.Silent
-		if r.Copying || r.Stopped {
+		if r.Copying || r.Stopped || neverReplicated(sh, r) {
 			sb.Incomplete++
 		}
 		if r.Behind != nil && (sb.BehindSince.IsZero() || r.Behind.Before(sb.BehindSince)) {
@@ -75,6 +75,14 @@ func describeStandby(id covey.NodeID, shards []admin.Shard, pair pairView) *admi
 		sb.Lag, sb.BehindSince = 0, time.Time{}
 	}
 	return sb
+}
+
+// neverReplicated reports whether a replica exists only in the shard's configuration, as it does if
+// the shard was created while its node was down. Only the shard's first leader can tell: a later one
+// also counts the whole log as lag for a complete replica that has not responded to it yet.
+func neverReplicated(sh admin.Shard, r admin.Replica) bool {
+	const firstLeaderTerm = 2 // a group is created in term 1
+	return sh.Term == firstLeaderTerm && r.Silent && r.Lag == sh.Commit
 }
 
 // describe sets the state of the pair's standby. Only the main node's report can tell whether it is

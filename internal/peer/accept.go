@@ -155,7 +155,7 @@ func (n *Net) prepare(c *conn, h hello) error {
 			return refuse(refusedService, covey.Unavailable, "node %s is busy with other join requests", n.cfg.Node)
 		}
 	}
-	return nil
+	return n.guardAccept(c)
 }
 
 // serve handles a connection until it ends.
@@ -171,8 +171,6 @@ func (n *Net) serve(c *conn, h hello) {
 }
 
 func (n *Net) dialMember(ctx context.Context, to covey.NodeID, h hello) (*conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.DialTimeout)
-	defer cancel()
 	if _, ok := n.cfg.Pin(to); !ok {
 		return nil, covey.Errorf(covey.Unavailable, "%w", n.notPinned(to))
 	}
@@ -180,6 +178,11 @@ func (n *Net) dialMember(ctx context.Context, to covey.NodeID, h hello) (*conn, 
 	if !ok {
 		return nil, errors.New("its address is unknown")
 	}
+	if err := n.guardDial(ctx, to, addr, h.class); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.DialTimeout)
+	defer cancel()
 	c, err := n.dial(ctx, &dialRequest{addr: addr, want: to, hello: h})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", addr, err)

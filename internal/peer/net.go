@@ -34,6 +34,7 @@ type Net struct {
 	joining    atomic.Int64
 	pending    atomic.Pointer[func(covey.NodeID) bool] // see SetPending
 	moved      atomic.Pointer[func(Remote)]            // see SetMoved
+	guard      Guard                                   // see SetGuard; may be nil
 	gate       *gate
 	refusals   *refusalLog
 	dropped    map[string]prometheus.Counter // by reason
@@ -192,9 +193,9 @@ func (n *Net) runHandler(what string, from covey.NodeID, f func()) (ok bool) {
 	return true
 }
 
-// errNoCluster is expected while a node joins: other nodes may call it before it learns that it has
+// ErrNoCluster is expected while a node joins: other nodes may call it before it learns that it has
 // been added.
-var errNoCluster = errors.New("not in a cluster yet")
+var ErrNoCluster = errors.New("not in a cluster yet")
 
 // errPending means that a node was rejected because its membership is not known yet.
 var errPending = errors.New("the list of members is still loading or catching up")
@@ -240,9 +241,9 @@ func (n *Net) check(c class, r Remote, ca []byte) error {
 	case c == join && (r.Cluster == none || id.cluster == none):
 		// A node that is not in a cluster yet may make and receive join calls.
 	case id.cluster == none:
-		return refuse(refusedCluster, covey.Unavailable, "node %s is %w", id.node, errNoCluster)
+		return refuse(refusedCluster, covey.Unavailable, "node %s is %w", id.node, ErrNoCluster)
 	case r.Cluster == none:
-		return refuse(refusedCluster, covey.Unavailable, "node %s is %w", r.Node, errNoCluster)
+		return refuse(refusedCluster, covey.Unavailable, "node %s is %w", r.Node, ErrNoCluster)
 	case r.Cluster != id.cluster:
 		return refuse(refusedCluster, covey.Denied, "node %s belongs to cluster %s, but node %s belongs to %s", r.Node, r.Cluster, id.node, id.cluster)
 	}
@@ -251,6 +252,10 @@ func (n *Net) check(c class, r Remote, ca []byte) error {
 		return refuse(refusedPin, covey.Denied, "node %s is registered with a different key", r.Node)
 	case !isMember && c != join:
 		return &refusal{refusedPin, n.notPinned(r.Node)}
+	case n.guard != nil && c != join:
+		if err := n.guard.Err(); err != nil {
+			return &refusal{refusedDisk, err}
+		}
 	}
 	return nil
 }
@@ -279,9 +284,10 @@ func (n *Net) admit(c *conn) error {
 }
 
 // checkStamp verifies that the peer's disk has not been rolled back. It runs only once per
-// connection, because an open connection keeps its certificate when the stamp changes.
+// connection, because an open connection keeps its certificate when the stamp changes. A caller that
+// names no cluster does not act as a member, and may be asking because of a rollback.
 func (n *Net) checkStamp(r Remote) error {
-	if n.cfg.CheckStamp == nil {
+	if n.cfg.CheckStamp == nil || r.Cluster == (covey.ClusterID{}) {
 		return nil
 	}
 	if err := n.cfg.CheckStamp(r.Node, r.Stamp); err != nil {

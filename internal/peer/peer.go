@@ -72,7 +72,7 @@ func (p *peer) markDown(l *link, since time.Time, cause error) {
 // failures if either node is still joining.
 func (p *peer) log(c class, since time.Time, cause error, failures int) {
 	warnAt := 1
-	if errors.Is(cause, errNoCluster) {
+	if errors.Is(cause, ErrNoCluster) {
 		warnAt = joinFailures
 	}
 	log := p.n.cfg.Logger.With("peer", p.id, "class", c.String(), "err", clip(cause.Error()))

@@ -37,6 +37,7 @@ type Host struct {
 	inbound   atomic.Int64  // bytes of peer messages in events
 	full      atomic.Bool   // the log is out of disk space; set by the writer
 	stopping  atomic.Bool   // Run is shutting down
+	held      atomic.Bool   // see HoldSoleVoters
 	started   atomic.Bool   // Run was called
 	stopped   chan struct{} // closed when the loop has ended
 }

@@ -157,6 +157,9 @@ func (g *group) mayWin(now uint64) (Report, bool) {
 
 // mayCampaign reports whether this replica may start an election.
 func (g *group) mayCampaign(now uint64) bool {
+	if g.h.held.Load() && g.solo() {
+		return false
+	}
 	if g.restore == nil {
 		return true
 	}

@@ -72,7 +72,7 @@ var layers = map[string]int{
 	"node/compare":             8,
 	"node/keys":                8,
 	"node/maillog":             8,
-	"node/folder":              8,
+	"node/folder":              7,
 	"node/internal":            8,
 	"internal/audittext":       9,
 	"internal/importer":        9,

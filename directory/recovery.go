@@ -250,6 +250,9 @@ func (s *Service) FormerCluster(id covey.ClusterID) bool {
 	return strings.Contains(s.Text(formerText), id.String())
 }
 
+// FormerClusters returns the IDs for which FormerCluster is true, oldest first.
+func (s *Service) FormerClusters() []string { return strings.Fields(s.Text(formerText)) }
+
 // newEra returns an era with a random ID. A counter would repeat if the same backup were restored
 // twice.
 func (s *Service) newEra() Era {

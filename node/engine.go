@@ -18,6 +18,7 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/node/internal/lineage"
 	"github.com/covey-mail/covey/node/quota"
 	"github.com/covey-mail/covey/node/route"
 	"github.com/covey-mail/covey/replica"
@@ -98,7 +99,12 @@ func (n *Node) openEngine(context.Context) (err error) {
 		Folder: n.dataDir, Links: n.links, Host: e.host, Replicas: e.replicas, Directory: e.directory, State: e.state, Table: n.table,
 		Hostname: n.cfg.Node.Hostname, Quota: e.quota, Load: n.load, Stopped: e.stopped, LeaderChanged: n.leaderChanged, Logger: n.cfg.Logger, Metrics: n.metrics,
 	})
-	n.member.Answer() // registers the handlers for peer requests
+	err = n.links.Lineage().RecordStart(lineage.Engine{Log: e.log, Host: e.host, Directory: e.directory, Stamp: n.member.Stamp})
+	if err != nil {
+		return err
+	}
+	e.host.HoldSoleVoters() // until checkHistory
+	n.member.Answer()       // registers the handlers for peer requests
 	e.run()
 	n.newRecoveryAgent() // after run, because it may stop the engine
 	return nil

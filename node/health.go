@@ -76,6 +76,9 @@ func (n *Node) readyErr() error {
 	if n.links.Removed() { // checked first, because a removed node may never finish starting
 		return control.ErrRemoved
 	}
+	if err := n.links.Lineage().Err(); err != nil {
+		return err
+	}
 	if !n.ready.Load() {
 		return covey.Errorf(covey.Unavailable, "starting or stopping")
 	}

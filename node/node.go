@@ -64,7 +64,8 @@ type Node struct {
 	aborted    atomic.Pointer[error]            // see abort
 	unanswered atomic.Bool                      // outbound mail is held for the standby, and the directory does not say so yet
 
-	restoring bool // only the engine runs; see Restore
+	awaited   covey.NodeID // the standby that awaitStandby has waited for
+	restoring bool         // only the engine runs; see Restore
 
 	ready      atomic.Bool // Start has returned and Stop has not been called
 	background sync.WaitGroup
@@ -87,10 +88,10 @@ const drainTimeout = 15 * time.Second
 //  4. Open the peer port, so that nodes waiting for each other can make contact.
 //  5. On a new node, form or join a cluster. All later steps require a cluster.
 //  6. Open the log, which is the source of truth.
-//  7. Open the state machines and replay the log entries that they lack.
+//  7. Open the state machines and replay the log entries that they lack. Compare this node's
+//     history with the others'; the main node of a pair waits for its standby to do that.
 //  8. Win the elections in Raft groups where this node is the only voter, and wait for the
-//     account directory to become available. Nothing can be acknowledged before that. The main
-//     node of a pair then checks that its standby has not taken over.
+//     account directory to become available. Nothing can be acknowledged before that.
 //  9. Start gossip, using the addresses in the directory.
 //  10. Start the services, which submit commands to the Raft groups.
 //  11. Open the admin socket, so that an operator can inspect a node that is still waiting.
@@ -119,7 +120,8 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	n.warnIfAboveCgroup()
 	n.metrics.MustRegister(n.memory.collectors()...)
 	for _, step := range []func(context.Context) error{
-		n.openDataDir, n.loadRecovery, n.openLinks, n.enterCluster, n.awaitSurvivors, n.openEngine, n.elect, n.finishRecovery, n.awaitStandby, n.bootstrap, n.startGossip,
+		n.openDataDir, n.loadRecovery, n.checkNotRolledBack, n.openLinks, n.enterCluster, n.awaitSurvivors, n.openEngine,
+		n.checkHistory, n.elect, n.finishRecovery, n.holdWithoutStandby, n.bootstrap, n.startGossip,
 		n.startServices, n.startAdmin, n.startServers, n.startMember, n.startRenewal,
 	} {
 		if err := step(ctx); err != nil {
@@ -287,10 +289,7 @@ func (n *Node) openLinks(context.Context) (err error) {
 func (n *Node) enterCluster(ctx context.Context) error { return n.links.Enter(ctx) }
 
 // elect waits until this node's groups have leaders, where that is possible.
-func (n *Node) elect(ctx context.Context) error {
-	n.member.Seek()
-	return n.member.Elect(ctx)
-}
+func (n *Node) elect(ctx context.Context) error { return n.member.Elect(ctx) }
 
 func (n *Node) startGossip(ctx context.Context) error {
 	return withListenHint(n.member.StartGossip(ctx))

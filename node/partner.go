@@ -10,13 +10,14 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/node/internal/lineage"
 	"github.com/covey-mail/covey/replica"
 )
 
 // The main node of a pair is its own majority, so Raft does not keep it from serving after its standby
-// has taken over. It finds that out by dialing the standby: the handshake shows the new cluster ID, and
-// recovery.Agent.Met stops the node.
+// has taken over, or from an old copy of its disk. Only the standby can tell it; see package lineage.
 
 // unansweredReason is the reason of the hold on outbound mail that ends when the standby answers. It is
 // stored in the directory, so it must not change.
@@ -36,47 +37,67 @@ func (n *Node) partner() covey.NodeID {
 	return n.engine.directory.Standbys().Pair.Partner(n.dataDir.ID)
 }
 
-// awaitStandby makes sure that the standby has not taken over, before this node serves anything. If
-// there is no answer, the node starts with outbound mail held, because the standby may have sent it.
+// awaitStandby waits until a main node has compared its history with its standby's. If there is no
+// answer, the node starts with outbound mail held, because the standby may have sent it.
 func (n *Node) awaitStandby(ctx context.Context) error {
 	const retryInterval = 100 * time.Millisecond
 	pair, standby := n.engine.directory.Standbys().Pair, n.partner()
-	if standby == 0 || pair.Main != n.dataDir.ID && !pair.Switching {
+	if standby == 0 || standby == n.awaited || pair.Main != n.dataDir.ID && !pair.Switching {
 		return nil
 	}
+	n.awaited = standby
 	wait, cancel := context.WithTimeout(ctx, n.sys.StandbyTimeout)
 	defer cancel()
-	for first := true; !n.greet(wait, standby); first = false {
-		if n.aborted.Load() != nil {
-			return errors.New("stopped while waiting for the standby") // Stop adds the cause
+	var last peer.Remote
+	for first := true; first || ctxtime.Sleep(wait, retryInterval); first = false {
+		from, compared := n.greet(wait, standby)
+		switch {
+		case n.aborted.Load() != nil:
+			return errAborted
+		case compared:
+			return nil
+		case from.Node == standby:
+			last = from
 		}
 		if first {
 			n.log.Warn("waiting for the standby, in case it has taken over", "standby", standby.String(), "timeout", n.sys.StandbyTimeout)
 		}
-		if ctxtime.Sleep(wait, retryInterval) {
-			continue
-		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("wait for the standby: %w", ctx.Err())
-		}
-		n.log.Warn("the standby has not answered: serving with outbound mail held", "standby", standby.String())
-		n.unanswered.Store(true)
-		n.storeHold(ctx)
-		break
 	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("wait for the standby: %w", ctx.Err())
+	}
+	if last.Node == standby && last.Cluster != n.links.Cluster() { // its takeover has not finished
+		n.agent.Met(last)
+	}
+	if n.aborted.Load() != nil {
+		return errAborted
+	}
+	n.log.Warn("the standby has not answered: serving with outbound mail held", "standby", standby.String())
+	n.unanswered.Store(true)
 	return nil
 }
 
-// greet dials a member, and reports whether it still belongs to this node's cluster.
-func (n *Node) greet(ctx context.Context, id covey.NodeID) bool {
+// holdWithoutStandby stores the hold of awaitStandby, which takes a leader. The election may also have
+// committed the entry that formed the pair.
+func (n *Node) holdWithoutStandby(ctx context.Context) error {
+	if err := n.awaitStandby(ctx); err != nil {
+		return err
+	}
+	n.storeHold(ctx)
+	return nil
+}
+
+// greet looks for a member, and reports whether the two have compared their histories, with whatever
+// result. from is zero unless the member has answered as part of a cluster.
+func (n *Node) greet(ctx context.Context, id covey.NodeID) (from peer.Remote, compared bool) {
 	member, _ := n.engine.directory.Node(id)
-	addrs := append([]string{n.links.PeerAddr(member)}, n.cfg.Cluster.Join...)
-	return slices.ContainsFunc(addrs, func(addr string) bool {
-		ctx, cancel := context.WithTimeout(ctx, partnerTimeout)
-		defer cancel()
-		_, from, _ := n.links.CallAddr(ctx, addr, cluster.MethodHello, nil) // the certificate is enough
-		return from.Node == id && from.Cluster.String() == n.dataDir.Self.Cluster
-	})
+	for _, addr := range append([]string{n.links.PeerAddr(member)}, n.cfg.Cluster.Join...) {
+		remote, err := n.links.Lineage().Check(ctx, id, addr)
+		if remote.Node == id && remote.Key.Equal(member.Key) && remote.Cluster != (covey.ClusterID{}) {
+			return remote, err == nil || errors.Is(err, lineage.ErrConflict)
+		}
+	}
+	return peer.Remote{}, false
 }
 
 // storeHold moves the hold from Node.unanswered to the directory, where the operator can see and end it.

@@ -152,8 +152,9 @@ func (n *Node) newRecoveryAgent() {
 	e := &n.engine
 	n.agent = recovery.NewAgent(recovery.Config{
 		Folder: n.dataDir, Log: e.log, Directory: e.directory, Logger: n.log, Addr: n.links.PeerAddr, Stop: n.abort,
-		Call:     recoveryCall(n.links.Net),
-		Hostname: func(id covey.NodeID) string { return n.control.Hostname(id) }, // n.control is set later
+		Newcomers: n.links.Newcomers,
+		Call:      recoveryCall(n.links.Net),
+		Hostname:  func(id covey.NodeID) string { return n.control.Hostname(id) }, // n.control is set later
 		Failed: func() (ids []covey.ShardID) {
 			for _, g := range e.host.Status() {
 				if g.Fault != nil {
@@ -163,7 +164,7 @@ func (n *Node) newRecoveryAgent() {
 			return ids
 		},
 	})
-	n.links.HandleRecovery(n.agent.Serve, n.agent.Met)
+	n.links.HandleRecovery(n.agent.Serve, n.agent.Follow)
 }
 
 // trackMoves records the replicas that are moved away from nodes that are down, until ctx ends.

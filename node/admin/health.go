@@ -29,6 +29,8 @@ const (
 	CodeQueueDelayed  Code = "queue_delayed"
 	CodeOutboundHold  Code = "outbound_hold"
 	CodeNoDomain      Code = "no_domain"
+
+	CodeHistoryConflict Code = "history_conflict" // a rolled-back disk or a split cluster
 )
 
 // Line returns the finding in the form of Status.Problems.

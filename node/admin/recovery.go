@@ -60,7 +60,7 @@ type TakeoverPlan struct {
 	OutOfSyncSince time.Time `json:"out_of_sync_since,omitzero"`
 
 	Restarted bool `json:"restarted,omitempty"` // this node was not running for part of the time since LastHeard
-	CanRejoin bool `json:"can_rejoin"`          // one of the excluded nodes is a main node, which can rejoin with its data
+	CanRejoin bool `json:"can_rejoin"`          // the excluded nodes can rejoin with their data; always true in this version
 
 	Incomplete []covey.ShardID `json:"incomplete,omitempty"` // the shards without a complete copy
 }

@@ -194,9 +194,9 @@ func (l *Links) serveMeet(_ context.Context, from peer.Remote, req []byte) ([]by
 	if m, ok := d.Node(from.Node); ok && m.State == directory.Removed && m.Key.Equal(from.Key) {
 		return meetReply{removed: true}.encode(), nil
 	}
-	if _, known := l.pin(from.Node); !known && l.restoring.Load() && from.Cluster != (covey.ClusterID{}) {
-		// The caller may have joined after this node's backup, and may hold the newest copy. It has
-		// proved that it knows the secret, which is all that joining requires.
+	if _, known := l.pin(from.Node); !known && (l.restoring.Load() || l.isolated()) && from.Cluster != (covey.ClusterID{}) {
+		// The caller may have joined after this node's backup or while it was down, and may hold the
+		// newest copy. It has proved that it knows the secret, which is all that joining requires.
 		l.learn([]joinNode{{from.Node, from.Key, addr}})
 	}
 	if !l.isMember(from) {

@@ -80,7 +80,7 @@ func (l *Links) tryEnter(ctx context.Context) (done bool, waiting []string, err 
 			first = first || i == 0
 		case err != nil:
 			waiting = append(waiting, addr+": "+err.Error())
-		case len(reply) > 0:
+		case len(reply) > 0, from.Cluster != covey.ClusterID{}: // older versions reply with nothing while they start
 			err := l.joinVia(ctx, addr)
 			if err == nil || errors.Is(err, covey.Denied) || errors.Is(err, covey.Limit) {
 				return err == nil, nil, err
@@ -154,17 +154,16 @@ func (l *Links) rejoin(ctx context.Context) {
 	}
 }
 
-// serveHello returns the cluster ID to a joining node, or nothing if this node has no cluster yet.
+// serveHello returns the cluster ID to a joining node, or nothing if this node has no cluster yet. A
+// member must never say that, even while it starts, because the caller might create a second cluster.
 func (l *Links) serveHello(context.Context, peer.Remote, []byte) ([]byte, error) {
-	d := l.directory.Load()
-	if d == nil {
-		return nil, nil
+	if id := l.Cluster(); id != (covey.ClusterID{}) {
+		return id[:], nil
 	}
-	id, shards := d.Cluster()
-	if shards == 0 {
-		return nil, nil
+	if l.rejoined {
+		return nil, covey.Errorf(covey.Unavailable, "this node is rejoining its cluster")
 	}
-	return id[:], nil
+	return nil, nil
 }
 
 // serveJoin adds a node to the cluster.

@@ -22,6 +22,7 @@ import (
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/folder"
+	"github.com/covey-mail/covey/node/internal/lineage"
 	"github.com/covey-mail/covey/node/route"
 )
 
@@ -74,7 +75,9 @@ type Links struct {
 	gossip        atomic.Pointer[membership.Gossip] // nil while gossip is not running
 	callbacks     Gossip                            // set by StartGossip, like gossipMetrics
 	gossipMetrics *membership.Metrics
+	lineage       *lineage.Checker
 	discovery     *discovery
+	rejoined      bool          // the node was created by covey cluster rejoin
 	leaving       chan struct{} // closed by Leave
 	removal       atomic.Bool   // a member reported that this node was removed
 	restoring     atomic.Bool   // this node's copy of the directory is being restored
@@ -97,6 +100,7 @@ func Open(cfg Config) (l *Links, err error) {
 	l = &Links{
 		cfg: cfg, log: cfg.Logger.With("component", "node"), started: time.Now(), discovery: newDiscovery(), leaving: make(chan struct{}),
 		boot: make(map[covey.NodeID]bootNode), staleStamps: make(map[covey.NodeID]staleStamp),
+		rejoined: cfg.Folder.Self.Cluster == "" && len(cfg.Folder.Self.Peers) > 0,
 	}
 	if cfg.AcceptOlderDisks {
 		// A restored node would otherwise repeat boot numbers, and so reuse delivery IDs that newer
@@ -112,16 +116,21 @@ func Open(cfg Config) (l *Links, err error) {
 	if err != nil {
 		return nil, err
 	}
+	cluster, err := cfg.Folder.Cluster()
+	if err != nil {
+		return nil, err
+	}
 	m := peer.NewMetrics()
 	cfg.Metrics.MustRegister(m.Collectors()...)
 	l.Net, err = peer.New(peer.Config{
-		Node: cfg.Folder.ID, Key: l.key, Secrets: secrets, Pin: l.pin, Addr: l.addr, Stamp: cfg.Folder.Stamp(), CheckStamp: l.verifyStamp,
+		Node: cfg.Folder.ID, Cluster: cluster, Key: l.key, Secrets: secrets, Pin: l.pin, Addr: l.addr, Stamp: cfg.Folder.Stamp(), CheckStamp: l.verifyStamp,
 		Dial: cfg.Dial, Quiet: l.Quiet, Logger: cfg.Logger, Metrics: m,
 	})
 	if err != nil {
 		return nil, err
 	}
 	l.SetPending(l.pending)
+	l.guardLinks()
 	l.HandleJoin(MethodHello, l.serveHello)
 	l.HandleJoin(MethodJoin, l.serveJoin)
 	l.HandleJoin(MethodMeet, l.serveMeet)
@@ -337,6 +346,11 @@ func (l *Links) verifyStamp(id covey.NodeID, has covey.DiskStamp) error {
 
 // Refused reports whether a node is rejected for running on an outdated disk copy, and since when.
 func (l *Links) Refused(id covey.NodeID) (since time.Time, refused bool) {
+	if l.lineage != nil {
+		if since, refused := l.lineage.Refused(id); refused {
+			return since, true
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s := l.staleStamps[id]; s.refused {

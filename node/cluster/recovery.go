@@ -42,3 +42,14 @@ func (l *Links) ListenAddrs() (addrs []string) {
 	}
 	return addrs
 }
+
+// Newcomers returns the addresses of the members that the local directory does not know yet.
+func (l *Links) Newcomers() map[covey.NodeID]string {
+	addrs := make(map[covey.NodeID]string)
+	for _, id := range l.known() {
+		if _, known := l.directory.Load().Node(id); !known {
+			addrs[id], _ = l.addr(id)
+		}
+	}
+	return addrs
+}

@@ -155,6 +155,7 @@ func (n *Member) runRestore(ctx context.Context) {
 	c := reportSet{self: n.folder.ID, reports: make(map[covey.NodeID]nodeReport)}
 	var logged []covey.NodeID
 	var checkedAt time.Time
+	accepted := false
 	for range ctxtime.NowAndEvery(ctx, surveyInterval) {
 		groups := n.host.Status()
 		if slices.ContainsFunc(groups, needsSurvey) {
@@ -167,6 +168,10 @@ func (n *Member) runRestore(ctx context.Context) {
 			clear(c.reports) // they would be out of date when a group next needs them
 		}
 		n.links.restoring.Store(groups[0].Restoring) // the directory is added first
+		if !accepted && !groups[0].Restoring {
+			n.links.lineage.Accept()
+			accepted = true
+		}
 		if !groups[0].Restoring && time.Since(checkedAt) >= accountCheckInterval {
 			_ = n.checkAccountIDs(ctx) // retried later; creating an account reports the error
 			checkedAt = time.Now()

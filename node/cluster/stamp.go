@@ -11,7 +11,7 @@ import (
 )
 
 // stampInterval is how often a node writes a new stamp, a marker that reveals a rollback of its
-// disk. It also writes one at startup. A rollback by less than this interval may go undetected.
+// disk. It also writes one at startup. Package lineage detects shorter rollbacks.
 const stampInterval = time.Minute
 
 // stamps is the state of stampDisk.
@@ -21,6 +21,9 @@ type stamps struct {
 	loggedRollback bool                            // the rollback of this disk has been logged
 	own            atomic.Pointer[covey.DiskStamp] // the disk's stamp, for other goroutines
 }
+
+// Stamp returns the current stamp of this node's disk.
+func (n *Member) Stamp() covey.DiskStamp { return *n.stamps.own.Load() }
 
 // CheckOwnDisk returns an error if the cluster knows a later state of this node's disk.
 func (n *Member) CheckOwnDisk() error {

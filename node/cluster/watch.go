@@ -89,7 +89,8 @@ func (w *watchers) forgetNonMembers(g *membership.Gossip, members []covey.NodeID
 		if m.ID == w.n.folder.ID || slices.Contains(members, m.ID) {
 			continue
 		}
-		if !w.warned[m.ID] && len(w.warned) < maxWarned {
+		// Without a leader, the directory may not know a node that has joined lately.
+		if !w.warned[m.ID] && !w.n.links.isolated() && len(w.warned) < maxWarned {
 			w.warned[m.ID] = true
 			w.n.log.Warn("gossip from a node that is not a cluster member: either a removed node is still running, or the cluster secret has leaked",
 				"id", m.ID.String(), "gossip", m.Gossip, "state", m.State.String())

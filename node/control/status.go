@@ -68,6 +68,7 @@ func (s *Server) Status(ctx context.Context, _ admin.Empty) (admin.Status, error
 	s.addSendingStatus(&status)
 	s.addBlockStatus(&status)
 	s.addCopyStatus(ctx, &status)
+	s.addConflictStatus(&status)
 	addPostmasterWarning(&status)
 	if s.cfg.Warnings != nil {
 		for _, f := range s.cfg.Warnings() {

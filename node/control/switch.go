@@ -121,10 +121,14 @@ func (s *Server) awaitSync(ctx context.Context, pair directory.Pair) error {
 	return covey.Errorf(covey.Denied, "standby %s is not in sync with main node %s: try again when `covey status` shows that it is", s.nodeLabel(pair.Standby), s.nodeLabel(pair.Main))
 }
 
-// checkLeaders returns an error if a shard is unavailable, since its move could not finish.
+// checkLeaders returns an error if a shard is unavailable, since its move could not finish, or if its
+// replicas differ.
 func checkLeaders(shards []admin.Shard) error {
 	var down []covey.ShardID
 	for _, sh := range shards {
+		if len(sh.Differ) > 0 {
+			return covey.Errorf(covey.Denied, "the replicas of shard %d differ, so users would see other mail after a switch; see \"Replicas differ\" in docs/guides/troubleshooting.md", sh.ID)
+		}
 		if sh.Leader == "" || sh.Unverified || sh.Stopped != "" {
 			down = append(down, sh.ID)
 		}

@@ -85,7 +85,8 @@ func (d *Doctor) CheckNode(s admin.Status) {
 	}
 	mainDown := slices.ContainsFunc(s.Warnings, func(f admin.Finding) bool { return f.Code == admin.CodeMainDown })
 	for _, p := range s.Peers {
-		if p.State != "alive" && (!p.Main || !mainDown) { // that warning has better advice
+		inConflict := slices.ContainsFunc(s.Warnings, func(f admin.Finding) bool { return f.Code == admin.CodeHistoryConflict && p.State == "refused" })
+		if p.State != "alive" && (!p.Main || !mainDown) && !inConflict { // those warnings have better advice
 			d.addCoded("node", admin.FindingProblem, admin.CodeNodeDown, fmt.Sprintf("node %s is %s", cmp.Or(p.Hostname, p.Node), p.State), "start it, or if it is permanently lost, see `covey help node remove`")
 		}
 	}

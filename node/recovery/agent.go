@@ -26,6 +26,8 @@ type Config struct {
 	Addr func(directory.Node) string
 	// Hostname returns a node's host name, or "" if it is unknown. It may be nil.
 	Hostname func(covey.NodeID) string
+	// Newcomers returns the value of Report.Newcomers. It may be nil.
+	Newcomers func() map[covey.NodeID]string
 	// Failed returns the shards whose local replica has stopped with an error.
 	Failed func() []covey.ShardID
 	// Call sends a request to Agent.Serve on the node at addr, as peer.Net.CallAddr does.
@@ -92,6 +94,9 @@ func (a *Agent) report() (Report, error) {
 	roles := a.cfg.Directory.Standbys()
 	r.Paired, r.Permanent = roles.Pair.Partner(a.cfg.Folder.ID) != 0, slices.Contains(roles.Permanent, a.cfg.Folder.ID)
 	r.Seen = a.seenStarts()
+	if a.cfg.Newcomers != nil {
+		r.Newcomers = a.cfg.Newcomers()
+	}
 	growth := a.cfg.Directory.Growth()
 	r.Shards, r.Moved = covey.ShardID(growth.Shards), loadMoved(a.cfg.Directory)
 	for id := range max(a.cfg.Folder.HighestShard(a.cfg.Log.Groups()), covey.ShardID(growth.Target())) + 1 {
@@ -148,6 +153,13 @@ func (a *Agent) commit(cluster covey.ClusterID) error {
 		return nil
 	}
 	return stored.Advance(a.cfg.Folder, Committed)
+}
+
+// Follow commits the prepared plan if a member already has its cluster ID.
+func (a *Agent) Follow(member peer.Remote) {
+	if stored, _ := LoadRecord(a.cfg.Folder); stored != nil && stored.Plan.Cluster == member.Cluster {
+		a.Met(member)
+	}
 }
 
 // Met handles a member that has answered with another cluster ID. Only a recovery changes a node's

@@ -29,7 +29,7 @@ func (a *Agent) Recover(ctx context.Context, req admin.RecoverRequest) (admin.Re
 	if stored.Active() && !req.Force {
 		return admin.RecoverPlan{}, ErrStarted
 	}
-	all, addrs, err := a.survey(ctx)
+	all, addrs, err := a.survey(ctx, a.ignored(req))
 	if err != nil {
 		return admin.RecoverPlan{}, err
 	}
@@ -77,7 +77,7 @@ var ErrStarted = covey.Errorf(covey.Exists, "a recovery has already started on t
 
 // survey collects the reports of all members that respond, and returns them with the members'
 // addresses. It follows the member lists in the reports, because this node's may be out of date.
-func (a *Agent) survey(ctx context.Context) (reports, map[covey.NodeID]string, error) {
+func (a *Agent) survey(ctx context.Context, ignored []covey.NodeID) (reports, map[covey.NodeID]string, error) {
 	self := a.cfg.Folder.ID
 	own, err := a.report()
 	if err != nil {
@@ -88,11 +88,16 @@ func (a *Agent) survey(ctx context.Context) (reports, map[covey.NodeID]string, e
 	for {
 		next := make(map[covey.NodeID]string)
 		for _, r := range all {
-			for node, addr := range r.Members {
-				if _, reported := all[node]; !reported && addr != "" && !tried[node.String()+addr] {
-					next[node] = addr
+			for _, list := range []map[covey.NodeID]string{r.Newcomers, r.Members} {
+				for node, addr := range list {
+					if _, reported := all[node]; !reported && addr != "" && !tried[node.String()+addr] {
+						next[node] = addr
+					}
 				}
 			}
+		}
+		for _, node := range ignored {
+			delete(next, node)
 		}
 		if len(next) == 0 {
 			break
@@ -119,10 +124,24 @@ func (a *Agent) survey(ctx context.Context) (reports, map[covey.NodeID]string, e
 	for _, node := range all[source].Removed {
 		delete(all, node)
 	}
+	for node := range all {
+		if node != self && node != source && !all.listsMember(node) { // a newcomer whose join has not survived
+			delete(all, node)
+		}
+	}
 	if _, member := all[self]; !member {
 		return nil, nil, covey.Errorf(covey.Denied, "this node was removed from the cluster: run the command on another node")
 	}
 	return all, addrs, nil
+}
+
+func (all reports) listsMember(node covey.NodeID) bool {
+	for _, r := range all {
+		if _, listed := r.Members[node]; listed {
+			return true
+		}
+	}
+	return false
 }
 
 // callAll sends a request to the nodes concurrently, and returns the replies of those that are
@@ -145,9 +164,10 @@ func (a *Agent) callAll(ctx context.Context, nodes map[covey.NodeID]string, req 
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
-			case errors.Is(err, peer.ErrOtherSecret):
+			case errors.Is(err, peer.ErrOtherSecret) && peer.ClaimedNode(err) == node:
 				errs = append(errs, covey.Errorf(covey.Denied, "a node at %s, the address of node %s, uses a different cluster secret: check which secret file this node uses, or stop that node", addr, node))
 			case from.Node != node: // it is down, and another node may have its address
+			case a.cfg.Directory.FormerCluster(from.Cluster): // its disk is from before an earlier recovery
 			case from.Cluster.String() != a.cfg.Folder.Self.Cluster && from.Cluster != (covey.ClusterID{}):
 				errs = append(errs, covey.Errorf(covey.Denied, "node %s at %s has already been recovered, as cluster %s: start this node, which then joins it or says why it cannot", node, addr, from.Cluster))
 			case err != nil:

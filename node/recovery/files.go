@@ -99,8 +99,8 @@ func (e *Exclusion) Err() error {
 		return covey.Errorf(covey.Denied, "the standby has taken over (node %s now belongs to cluster %s), so this node must not serve mail: "+
 			"run covey cluster rejoin here to merge the mail that only this node has and to make it the new standby", e.Node, e.Cluster)
 	}
-	return covey.Errorf(covey.Denied, "the cluster was recovered without this node (node %s now belongs to cluster %s), so this node can never rejoin with its data: "+
-		"move its data directory aside and start it with an empty one and --join; covey export can still read mail from the old directory", e.Node, e.Cluster)
+	return covey.Errorf(covey.Denied, "the cluster was recovered without this node (node %s now belongs to cluster %s), so this node must not serve mail: "+
+		"run covey cluster rejoin here to merge the mail that only this node has and to join as a new node", e.Node, e.Cluster)
 }
 
 // CheckExcluded returns an error if the data directory has an Exclusion.

@@ -30,6 +30,9 @@ type Report struct {
 	Members map[covey.NodeID]string `json:"members"` // peer addresses, according to the node's directory
 	Removed []covey.NodeID          `json:"removed"`
 
+	// Newcomers has the addresses of nodes that seem to have joined after the end of that directory.
+	Newcomers map[covey.NodeID]string `json:"newcomers,omitempty"`
+
 	// Shards is the number of open shards according to the node's directory. It is 0 in reports
 	// from versions that cannot add shards.
 	Shards covey.ShardID `json:"shards,omitempty"`

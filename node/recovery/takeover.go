@@ -1,12 +1,10 @@
 package recovery
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/lineage"
 )
 
 // checkTakeover replaces checkNeeded for a takeover, and describes the state of this node's copy.
@@ -17,7 +15,7 @@ func (a *Agent) checkTakeover(all reports, force, unfinished bool) (*admin.Takeo
 			return nil, err
 		}
 	}
-	plan := &admin.TakeoverPlan{Permanent: all[a.cfg.Folder.ID].Permanent, CanRejoin: lostMain(a.cfg.Directory, slices.Collect(maps.Keys(all))) != 0}
+	plan := &admin.TakeoverPlan{Permanent: all[a.cfg.Folder.ID].Permanent, CanRejoin: true}
 	// The record of a pair's node may be about an earlier partner.
 	if c, running := a.lastContact(); plan.Permanent || c.Node == a.cfg.Directory.Standbys().Pair.Partner(a.cfg.Folder.ID) {
 		plan.Restarted = !running && !c.Heard.IsZero()
@@ -36,6 +34,21 @@ func (a *Agent) checkTakeover(all reports, force, unfinished bool) (*admin.Takeo
 			"bring the main node back if you can, or add --force", textclean.Plural(len(plan.Incomplete), "shard"))
 	}
 	return plan, nil
+}
+
+// ignored returns the nodes that a takeover leaves out even if they respond, because they have stopped
+// serving a rolled-back disk.
+func (a *Agent) ignored(req admin.RecoverRequest) (ids []covey.NodeID) {
+	r, err := lineage.Load(a.cfg.Folder)
+	if err != nil || !req.Takeover { // such a node then has to be switched off
+		return nil
+	}
+	for id, conflict := range r.Conflicts {
+		if conflict.Kind == lineage.Older && conflict.Stopped {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // checkMainIsLost refuses unless this node is a standby, and the nodes that it copies do not respond.

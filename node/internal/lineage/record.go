@@ -62,6 +62,7 @@ type Record struct {
 
 	// RolledBack names the node that has proved that this disk was rolled back, or is 0.
 	RolledBack covey.NodeID `json:"rolled_back,omitempty"`
+	Stopped    bool         `json:"stopped,omitempty"` // it was a sole voter then, so it must not even start
 
 	Conflicts map[covey.NodeID]Conflict `json:"conflicts,omitempty"`
 }

@@ -1,0 +1,116 @@
+package lineage
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/ctxtime"
+)
+
+const (
+	watchInterval = 5 * time.Second
+	maxRemoved    = 16 // how many of the most recently removed nodes are still watched
+)
+
+// Watch repeats CheckAll until ctx ends. The two sides of a split have no other reason to dial each
+// other.
+func (c *Checker) Watch(ctx context.Context) {
+	for range ctxtime.Every(ctx, watchInterval) {
+		c.CheckAll(ctx)
+		c.prune()
+	}
+}
+
+// CheckAll checks every address at which there may be a node that this one has no link to.
+func (c *Checker) CheckAll(ctx context.Context) {
+	var checking sync.WaitGroup
+	for addr, id := range c.targets() {
+		if _, own := c.ownAddrs.Load(addr); own && id == 0 {
+			continue
+		}
+		checking.Go(func() {
+			from, _ := c.Check(ctx, id, addr) // it reports conflicts
+			if from.Node == c.self {
+				c.ownAddrs.Store(addr, true)
+			}
+		})
+	}
+	checking.Wait()
+}
+
+// targets returns the addresses for CheckAll, each with the member that is expected there or 0.
+func (c *Checker) targets() map[string]covey.NodeID {
+	targets := make(map[string]covey.NodeID)
+	members := c.engine.Directory.Nodes()
+	missing := func(m directory.Node) bool { // in a large cluster, not all nodes need a link
+		return m.ID != c.self && !c.cfg.Net.Reaches(m.ID) && !c.cfg.Alive(m.ID)
+	}
+	// A node that has no partner may be on a disk from before the partner joined.
+	if len(members) == 1 || slices.ContainsFunc(members, missing) {
+		for _, addr := range c.cfg.JoinAddrs() {
+			targets[addr] = 0
+		}
+	}
+	for _, m := range c.recentlyRemoved() {
+		targets[m.Peer] = 0
+	}
+	for _, conflict := range c.Conflicts() {
+		targets[conflict.Addr] = 0
+	}
+	for _, m := range members {
+		addr, _ := c.cfg.Addr(m.ID)
+		_, refused := c.Refused(m.ID) // with a link, that was a copy of the node
+		if missing(m) || refused {
+			targets[addr] = m.ID
+		} else {
+			delete(targets, addr)
+		}
+	}
+	delete(targets, "")
+	return targets
+}
+
+// recentlyRemoved returns former members, the most recent first.
+func (c *Checker) recentlyRemoved() (nodes []directory.Node) {
+	for _, id := range c.engine.Directory.Ever() {
+		if m, _ := c.engine.Directory.Node(id); m.State == directory.Removed {
+			nodes = append(nodes, m)
+		}
+	}
+	slices.SortFunc(nodes, func(a, b directory.Node) int {
+		return cmp.Or(b.Changed.Compare(a.Changed), cmp.Compare(a.ID, b.ID))
+	})
+	return nodes[:min(len(nodes), maxRemoved)]
+}
+
+// nodeAt returns the member that has an address, or else the last one that had it, or 0.
+func (c *Checker) nodeAt(addr string) covey.NodeID {
+	for _, m := range slices.Concat(c.engine.Directory.Nodes(), c.recentlyRemoved()) {
+		at, _ := c.cfg.Addr(m.ID)
+		if m.ID != c.self && (at == addr || m.Peer == addr) {
+			return m.ID
+		}
+	}
+	return 0
+}
+
+// prune forgets the conflicts that have ended, and the nodes that were removed long ago.
+func (c *Checker) prune() {
+	recent := c.recentlyRemoved()
+	old := func(id covey.NodeID, _ []Mark) bool {
+		return c.engine.removed(id) && !slices.ContainsFunc(recent, func(m directory.Node) bool { return m.ID == id })
+	}
+	ended := slices.DeleteFunc(c.storedConflicts(), c.lasts)
+	c.update(func(r *Record) bool {
+		maps.DeleteFunc(c.passed, func(_ covey.NodeID, at time.Time) bool { return time.Since(at) > passTTL })
+		maps.DeleteFunc(r.Seen, old)
+		maps.DeleteFunc(r.Conflicts, func(_ covey.NodeID, conflict Conflict) bool { return slices.Contains(ended, conflict) })
+		return len(ended) > 0
+	})
+}

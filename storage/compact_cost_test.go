@@ -252,7 +252,7 @@ func TestCompactNow(t *testing.T) {
 	if p := last[storage.StepCompress]; last[storage.StepCompact].Total == 0 || p.Done != p.Total {
 		t.Errorf("progress ended with %+v", last)
 	}
-	if spare := m.log.Newest().Spare; spare > 0 {
+	if spare := m.log.Newest().Spare; spare > 4<<10 { // a sixteenth of a segment stays allocated for deletions
 		t.Errorf("%d bytes are preallocated, which a full disk needs for other things", spare)
 	}
 	if again := m.compact(storage.CompactOptions{}); again.Compacted+again.Compressed > 0 {

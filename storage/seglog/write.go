@@ -156,7 +156,7 @@ func (l *Log) writeSyncMarker() error {
 
 // reserve ensures that the active segment has space for n more bytes.
 func (l *Log) reserve(n int64) error {
-	if s := l.active; s != nil && s.end > s.start && s.end+n > max(l.cfg.SegmentSize, s.size) {
+	if s := l.active; s != nil && s.end > s.start && s.end+n > s.start+l.cfg.SegmentSize {
 		if err := l.seal(); err != nil {
 			return err
 		}
@@ -166,6 +166,36 @@ func (l *Log) reserve(n int64) error {
 			return err
 		}
 	}
+	if err := l.allocate(n); err != nil {
+		return err
+	}
+	spare := l.active.size - l.active.end - n
+	if spare >= l.spareTarget()/2 { // so that few writes pay for an allocation
+		return nil
+	}
+	if err := l.allocate(n + l.spareTarget()); !errors.Is(err, covey.DiskFull) {
+		return err
+	}
+	return nil
+}
+
+// spareTarget is the space that the active segment keeps allocated after its records, so that mail
+// can still be deleted when another program has filled the disk. It may extend past SegmentSize:
+// sealing then frees it for the footer and the next segment.
+func (l *Log) spareTarget() int64 { return min(l.cfg.SegmentSize/16, 1<<20) }
+
+// allocateSpare gives a new segment space for n bytes and as much of spareTarget as fits.
+func (l *Log) allocateSpare(n int64) error {
+	for spare := l.spareTarget(); spare > 0; spare /= 2 {
+		if err := l.allocate(n + spare); !errors.Is(err, covey.DiskFull) {
+			return err
+		}
+	}
+	return nil
+}
+
+// allocate extends the active segment, if necessary, to n bytes after its records.
+func (l *Log) allocate(n int64) error {
 	s := l.active
 	if s.end+n <= s.size {
 		return nil
@@ -190,7 +220,7 @@ func (l *Log) setSize(s *segment, size int64) {
 // number of the first unsealed segment: everything that was written before the call is durable, and
 // is in segments with lower numbers. The errors are those of Write.
 //
-// The next segment is not preallocated, because the caller is trying to free disk space.
+// The next segment is preallocated only in part, because the caller is trying to free disk space.
 func (l *Log) Seal() (uint64, error) {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -272,7 +302,7 @@ func (l *Log) startSegment(n, want int64) error {
 	l.segments = append(l.segments, s)
 	l.mu.Unlock()
 	l.active, l.newest, l.synced = s, s, s.end
-	return nil
+	return l.allocateSpare(n)
 }
 
 // create creates a segment file with a new salt, and allocates the given size after the header.

@@ -139,12 +139,36 @@ func (v *View) ExpungeDeleted(ctx context.Context, uids []storage.UIDRange) (*st
 		}
 		uids = uidset.Normalize(marked)
 	}
-	return v.expunge(ctx, storage.Expunge{UIDs: uids, OnlyDeleted: true, Retain: v.a.retention()})
+	return v.expungeForUser(ctx, storage.Expunge{UIDs: uids, OnlyDeleted: true, Retain: v.a.retention()})
 }
 
 // Remove removes the messages in uids. After covey.Unknown, only some may have been removed.
 func (v *View) Remove(ctx context.Context, uids []storage.UIDRange) (*storage.Result, error) {
-	return v.expunge(ctx, storage.Expunge{UIDs: uids, Retain: v.a.retention()})
+	return v.expungeForUser(ctx, storage.Expunge{UIDs: uids, Retain: v.a.retention()})
+}
+
+// expungeForUser is like expunge, but first calls Config.PurgingDrafts if nothing is retained.
+func (v *View) expungeForUser(ctx context.Context, c storage.Expunge) (*storage.Result, error) {
+	cfg := &v.a.s.cfg
+	use := v.Mailbox().Use
+	holdsDrafts := use == storage.Drafts || use == storage.Trash
+	if !holdsDrafts || !c.Retain.Time.IsZero() || len(c.UIDs) == 0 || cfg.PurgingDrafts == nil {
+		return v.expunge(ctx, c)
+	}
+	required := covey.Draft
+	if c.OnlyDeleted {
+		required |= covey.Deleted
+	}
+	err := v.Messages(ctx, storage.Query{UIDs: c.UIDs}, func(m *storage.Message) error {
+		if m.Flags.System&required == required {
+			cfg.PurgingDrafts(ctx, v.key.shard, []storage.Retained{{Account: v.a.id, Deleted: cfg.Now(), Message: *m}})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return v.expunge(ctx, c)
 }
 
 func (v *View) expunge(ctx context.Context, c storage.Expunge) (*storage.Result, error) {

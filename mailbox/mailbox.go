@@ -99,6 +99,10 @@ type Config struct {
 	// permanent.
 	KeepDeleted func() time.Duration
 
+	// PurgingDrafts, if not nil, is called before a user's deletion removes drafts without retaining
+	// them. Only Account, Deleted and Message are set in the entries.
+	PurgingDrafts func(context.Context, covey.ShardID, []storage.Retained)
+
 	MaxMailboxes uint32           // per account; default 10,000
 	Now          func() time.Time // default time.Now
 	Logger       *slog.Logger     // nil discards logs

@@ -175,7 +175,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 	e.mailboxes = mailbox.New(mailbox.Config{
 		Shards: e.shards, Bodies: e.log, Repair: e.scrubber.Repair, Room: n.checkShardSpace, Logger: n.cfg.Logger,
 		UploadMemory: n.memory.uploads, ProposalMemory: n.memory.proposals, UploadTurns: n.memory.uploadSlots,
-		Most: n.disk.maxAccountSize, Crowded: n.warnLargeAccount, Headings: n.threadingSupported, KeepDeleted: n.keepDeleted,
+		Most: n.disk.maxAccountSize, Crowded: n.warnLargeAccount, Headings: n.threadingSupported, KeepDeleted: n.keepDeleted, PurgingDrafts: n.dropAutosaves,
 		Imports:       func() bool { return e.directory.Level() >= directory.LevelBackup },
 		KeepIdentical: func() bool { return e.directory.Level() >= directory.LevelOwners },
 		Uploads:       mailbox.NewSequence(n.dataDir.ID, n.dataDir.Self.Boot),

@@ -8,7 +8,9 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/node/retention"
+	"github.com/covey-mail/covey/storage"
 )
 
 // maxPurgeInterval is the longest time between checks for deleted mail that is due to be purged.
@@ -20,6 +22,13 @@ func (n *Node) keepDeleted() time.Duration {
 		return 0
 	}
 	return n.engine.directory.Settings().KeepDeleted
+}
+
+// dropAutosaves implements mailbox.Config.PurgingDrafts.
+func (n *Node) dropAutosaves(ctx context.Context, id covey.ShardID, drafts []storage.Retained) {
+	if err := autosave.DropLocal(ctx, n.engine.shards, id, drafts); err != nil {
+		n.log.Warn("cannot delete the autosave of a purged draft", "err", err)
+	}
 }
 
 // outOfSpace reports whether a shard defers new mail because the disks of too many of its replicas

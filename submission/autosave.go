@@ -44,6 +44,7 @@ type autosaveRecord struct {
 	KnownFiles []string  `json:"Had,omitempty"`
 }
 
+// autosaveKey returns the key of a chunk. Package node/internal/autosave depends on its form.
 func autosaveKey(id string, chunk int) string { return fmt.Sprintf("%s.%02d", id, chunk) }
 
 // encodeAutosave splits d into chunks, one per record. The caller must enforce maxAutosaveChunks.

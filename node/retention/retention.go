@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -228,6 +229,9 @@ func (p *Purger) trim(ctx context.Context, id covey.ShardID, r storage.Reader, a
 func (p *Purger) purge(ctx context.Context, id covey.ShardID, list []storage.Retained, reason string) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
+	if err := autosave.DropLocal(ctx, p.cfg.Shards, id, list); err != nil { // one account must not block the shard's purges
+		p.log.Warn("cannot delete the autosave of a purged draft", "err", err)
+	}
 	if _, err := p.cfg.Shards.Propose(ctx, id, storage.Purge{IDs: storage.RetainedIDs(list)}); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -103,6 +104,9 @@ func (s *Service) PurgeDeleted(ctx context.Context, r admin.DeletedRequest) (adm
 	var total storage.RetainedTotal
 	client := transfer.NewClient(s.cfg.Transfer)
 	err = client.EachRetained(ctx, a, filter, func(list []storage.Retained) error {
+		if err := autosave.Drop(ctx, client, a, list); err != nil {
+			return err
+		}
 		for i := range list {
 			total.Add(&list[i])
 		}

@@ -171,6 +171,16 @@ func (c *compactCmd) print(io stdio, result admin.Compaction) error {
 	if n := result.RemovedAccounts; n > 0 {
 		leftAlone(plural(n, "removed account"), "See `covey user list --removed`, and purge with `covey user remove --purge ADDRESS`.")
 	}
+	if n := result.QueuedMessages; n > 0 {
+		fmt.Fprintf(io.out, "Left alone: %s. %s\n", plural(n, "queued message"), c.advice("See `covey queue list`. If one is a copy of purged mail, erase again after it has left the queue."))
+	}
+	if n := result.Autosaves; n > 0 {
+		fmt.Fprintf(io.out, "Left alone: %s. Opening Drafts in webmail turns an autosave into a message, which can be deleted.\n", plural(n, "autosaved draft"))
+	}
+	for _, node := range result.FormerMainNodes {
+		fmt.Fprintf(io.out, "Not erased: former main node %s, which has not rejoined. Its disk may hold purged mail, and a rejoin can bring that back. "+
+			"Wipe the disk, or repeat the deletion and the erasure after the rejoin.\n", oneLine(node))
+	}
 	if erased {
 		fmt.Fprintln(io.out, "Mail logs, backups and freed disk blocks are not erased.")
 	}

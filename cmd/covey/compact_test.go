@@ -85,3 +85,16 @@ func TestErasureNoticesCopiesMadeWhileItRuns(t *testing.T) {
 		admin.Compaction{Nodes: []admin.NodeCompaction{copied, {Node: "b", State: admin.CompactIdle}}})
 	wantText(t, fmt.Sprint((&compactCmd{Erase: true}).outcome(result)), "node a: a shard has been copied", "node b: the node joined")
 }
+
+func TestCompactPrintsPossibleCopies(t *testing.T) {
+	var out strings.Builder
+	result := admin.Compaction{QueuedMessages: 2, Autosaves: 1, FormerMainNodes: []string{"n1 (mail1:7000)"}}
+	if err := new(compactCmd).print(stdio{out: &out, err: &out}, result); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"Left alone: 2 queued messages", "Left alone: 1 autosaved draft", "former main node n1 (mail1:7000)"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("printed %q, want %q", &out, want)
+		}
+	}
+}

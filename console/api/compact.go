@@ -20,6 +20,9 @@ type compaction struct {
 	RecoverableMessages int64            `json:"recoverable_messages" doc:"Deleted messages that the finished jobs left alone."`
 	RecoverableBytes    int64            `json:"recoverable_bytes"`
 	RemovedAccounts     int64            `json:"removed_accounts" doc:"Recoverable accounts that the finished jobs left alone."`
+	QueuedMessages      int64            `json:"queued_messages,omitempty" doc:"Queued messages that an erasure left alone."`
+	Autosaves           int64            `json:"autosaves,omitempty" doc:"Autosaved webmail drafts that an erasure left alone."`
+	FormerMainNodes     []string         `json:"former_main_nodes,omitempty" doc:"Nodes that an erasure cannot reach, because they have not rejoined after a takeover."`
 }
 
 type nodeCompaction struct {
@@ -42,6 +45,9 @@ type nodeCompaction struct {
 
 func compactionOf(c admin.Compaction) compaction {
 	out := compaction{Nodes: []nodeCompaction{}, RecoverableMessages: c.Recoverable.Messages, RecoverableBytes: c.Recoverable.Bytes, RemovedAccounts: c.RemovedAccounts}
+	out.QueuedMessages = c.QueuedMessages
+	out.Autosaves = c.Autosaves
+	out.FormerMainNodes = c.FormerMainNodes
 	for _, n := range c.Nodes {
 		out.Nodes = append(out.Nodes, nodeCompaction{
 			Node: n.Node, Hostname: n.Hostname, State: string(n.State), Erase: n.Erase, StartedAt: n.Started, FinishedAt: n.Finished,

@@ -29,6 +29,11 @@ type Compaction struct {
 	Recoverable     DeletedTotal `json:"recoverable"`
 	RemovedAccounts int64        `json:"removed_accounts"`
 
+	// What an erasure left alone, although it may be a copy of purged mail.
+	QueuedMessages  int64    `json:"queued_messages,omitempty"`   // outbound, scheduled, or between shards
+	Autosaves       int64    `json:"autosaves,omitempty"`         // webmail drafts with text that is not in Drafts yet
+	FormerMainNodes []string `json:"former_main_nodes,omitempty"` // replaced by a takeover and not rejoined, as "ID (address)"
+
 	CompressionOff bool `json:"compression_off,omitempty"` // the cluster's current setting
 }
 

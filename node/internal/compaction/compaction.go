@@ -80,6 +80,7 @@ type report struct {
 	Job             admin.NodeCompaction                 `json:"job"`
 	Recoverable     map[covey.ShardID]admin.DeletedTotal `json:"recoverable"`
 	RemovedAccounts int64                                `json:"removed_accounts"`
+	Unfiled         map[covey.ShardID]unfiled            `json:"unfiled,omitempty"` // only for an erasure
 }
 
 const method = peers.Method[request, report](cluster.MethodCompact)
@@ -126,6 +127,9 @@ func (s *Service) send(ctx context.Context, node string, req request) (admin.Com
 		}
 		members = []directory.Node{m}
 	}
+	if req.Erase {
+		s.recordErasure(ctx)
+	}
 	if req.Action == start {
 		s.cfg.Peers.Hostnames(ctx) // fills the cache, which is enough for polling
 	}
@@ -144,7 +148,20 @@ func (s *Service) send(ctx context.Context, node string, req request) (admin.Com
 	wg.Wait()
 	c := combine(reports)
 	c.CompressionOff = !s.cfg.Directory.Compression()
+	if slices.ContainsFunc(c.Nodes, func(n admin.NodeCompaction) bool { return n.Erase }) {
+		c.FormerMainNodes = formerMainNodes(s.cfg.Directory, names)
+	}
 	return c, nil
+}
+
+// recordErasure lets a later rejoin warn that it may bring erased mail back. A failure is no reason
+// to keep that mail.
+func (s *Service) recordErasure(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := s.cfg.Directory.RecordErasure(ctx); err != nil {
+		s.cfg.Logger.Warn("cannot record the time of the erasure", "err", err)
+	}
 }
 
 func (s *Service) call(ctx context.Context, m directory.Node, req request) (report, error) {
@@ -176,15 +193,23 @@ func (s *Service) serve(_ context.Context, req request) (report, error) {
 	return s.jobs.report(), nil
 }
 
-// combine counts the recoverable mail of each shard once, whatever the number of its replicas.
+// combine counts the remaining mail of each shard once, whatever the number of its replicas.
 func combine(reports []report) admin.Compaction {
 	c := admin.Compaction{Nodes: []admin.NodeCompaction{}}
 	slices.SortFunc(reports, func(a, b report) int { return b.Job.Finished.Compare(a.Job.Finished) }) // the latest count wins
 	counted := make(map[covey.ShardID]bool)
+	countedUnfiled := make(map[covey.ShardID]bool) // not every report has both counts
 	for _, r := range reports {
 		c.Nodes = append(c.Nodes, r.Job)
 		if len(counted) == 0 && r.Recoverable != nil {
 			c.RemovedAccounts = r.RemovedAccounts
+		}
+		for id, count := range r.Unfiled {
+			if !countedUnfiled[id] {
+				countedUnfiled[id] = true
+				c.QueuedMessages += count.Queued
+				c.Autosaves += count.Autosaves
+			}
 		}
 		for id, total := range r.Recoverable {
 			if !counted[id] {

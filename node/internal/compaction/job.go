@@ -139,6 +139,8 @@ func (r *runner) work(j *job) (result report, err error) {
 		if out.Skipped, err = r.prepareErasure(j); err != nil {
 			return result, err
 		}
+		// Count first, because a message that leaves the queue during the job may stay in the log.
+		r.local.addUnfiled(&result)
 	}
 	if err := j.ctx.Err(); err != nil {
 		return result, err

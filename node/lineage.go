@@ -74,9 +74,8 @@ func (n *Node) awaitReplay(ctx context.Context) error {
 func (n *Node) tookOver(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, partnerTimeout)
 	defer cancel()
-	_, err := rejoin.Connect(ctx, n.links.Cluster(), func(ctx context.Context, request []byte) ([]byte, error) {
+	return rejoin.TookOver(ctx, n.links.Cluster(), func(ctx context.Context, request []byte) ([]byte, error) {
 		reply, _, err := n.links.CallAsOutsider(ctx, addr, cluster.MethodRejoin, request)
 		return reply, err
 	})
-	return err == nil
 }

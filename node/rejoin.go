@@ -11,12 +11,13 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/bytesize"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/node/control"
 	"github.com/covey-mail/covey/node/folder"
+	"github.com/covey-mail/covey/node/internal/lineage"
 	"github.com/covey-mail/covey/node/internal/rejoin"
 	"github.com/covey-mail/covey/node/recovery"
 	"github.com/covey-mail/covey/storage"
@@ -28,9 +29,9 @@ type RejoinOptions struct {
 	System      System // only FS and Free are used
 }
 
-// Rejoin turns the stopped former main node of a pair into a new node that joins the cluster at its
-// next start. It moves the old data aside, and merges the mail that was stored there after the
-// takeover. It can be repeated, also after it has succeeded. It returns ErrLocked if the node is
+// Rejoin turns a stopped node whose history has parted from its cluster's into a new node that joins at
+// its next start. It moves the old data aside, and merges the mail that was stored there after the
+// fork. It can be repeated, also after it has succeeded. It returns ErrLocked if the node is
 // running. The report is valid even if there is an error.
 func Rejoin(ctx context.Context, cfg Config, o RejoinOptions) (report admin.RejoinReport, err error) {
 	j := rejoiner{cfg, o.System.withDefaults()}
@@ -74,7 +75,7 @@ type rejoiner struct {
 	sys System
 }
 
-// begin starts a rejoin if the cluster confirms that it has taken over from this node. It does nothing
+// begin starts a rejoin if the cluster confirms that this node has parted from it. It does nothing
 // if the node is the result of an earlier rejoin.
 func (j rejoiner) begin(ctx context.Context) (err error) {
 	rejoined := folder.Rejoined(j.sys.FS, j.cfg.Node.Data)
@@ -96,17 +97,22 @@ func (j rejoiner) begin(ctx context.Context) (err error) {
 			addrs = append(addrs, m.Peer)
 		}
 	}
-	_, from, err := j.connect(ctx, net, old.folder, append(addrs, old.folder.Self.Peers...))
-	switch same := from.Cluster.String() == old.folder.Self.Cluster; {
-	case same && isMain(old.directory, old.folder.ID):
+	self, err := rejoinCaller(old.folder)
+	if err != nil {
+		return err
+	}
+	c, from, err := j.connect(ctx, net, self, append(addrs, old.folder.Self.Peers...))
+	parted := self.HasConflict() || c != nil && c.Parted()
+	switch same := from.Cluster == self.Former && !parted; {
+	case same && rejoin.IsMain(old.directory, old.folder.ID):
 		return covey.Errorf(covey.Invalid, "there has been no takeover: this node is the main node of its cluster, so just start it")
 	case same && rejoined:
 		return nil
 	case same:
 		return covey.Errorf(covey.Invalid, "there has been no takeover: node %s at %s is still in this node's cluster, so just start this node", from.Node, from.Addr)
 	case errors.Is(err, covey.NotFound):
-		return covey.Errorf(covey.Invalid, "%v, and nothing was changed. Only the main node of a pair, or a single node, can rejoin. "+
-			"Any other node that a takeover has excluded must be emptied and joined as a new node; before that, covey export can read its mail while it is stopped", err)
+		return covey.Errorf(covey.Invalid, "%v, and nothing was changed. If it runs an older version, upgrade it and try again. "+
+			"Otherwise this node must be emptied and joined as a new node; before that, covey export can read its mail while it is stopped", err)
 	case err != nil:
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
@@ -117,10 +123,13 @@ func (j rejoiner) begin(ctx context.Context) (err error) {
 	return old.folder.BeginRejoin([]string{from.Addr})
 }
 
-// isMain reports whether a node is the main node of a pair, or has only permanent standbys.
-func isMain(d *directory.Service, id covey.NodeID) bool {
-	roles := d.Standbys()
-	return roles.Pair.Main == id || !slices.ContainsFunc(d.Nodes(), func(n directory.Node) bool { return n.ID != id && !roles.Has(n.ID) })
+func rejoinCaller(f *folder.Folder) (rejoin.Caller, error) {
+	former, err := f.Cluster()
+	if err != nil {
+		return rejoin.Caller{}, err
+	}
+	record, err := lineage.Load(f)
+	return rejoin.Caller{Record: record, Former: former}, err
 }
 
 // dialAs returns a peer network that makes join calls with a stopped node's key. It names no cluster,
@@ -132,14 +141,10 @@ func (j rejoiner) dialAs(f *folder.Folder) (*peer.Net, error) {
 	return dialOnly(&outsider, secretFile, func(covey.NodeID) (ed25519.PublicKey, bool) { return nil, false })
 }
 
-// connect finds a node that has taken over from the one in f, at the configured join addresses or the
-// given ones. Even on error, from is the last node that responded. The error is covey.NotFound if a
-// node responded that there has been no such takeover.
-func (j rejoiner) connect(ctx context.Context, net *peer.Net, f *folder.Folder, addrs []string) (c *rejoin.Cluster, from peer.Remote, err error) {
-	former, err := f.Cluster()
-	if err != nil {
-		return nil, from, err
-	}
+// connect finds the cluster to merge into, at the configured join addresses or the given ones. Even on
+// error, best and from describe a node that responded, if any did. The error is covey.NotFound if a node
+// responded that it does not know the caller's cluster.
+func (j rejoiner) connect(ctx context.Context, net *peer.Net, self rejoin.Caller, addrs []string) (best *rejoin.Cluster, from peer.Remote, err error) {
 	var errs []error
 	var unknown string // address of a node that knows of no such takeover
 	addrs = slices.Concat(j.cfg.Cluster.Join, addrs)
@@ -147,20 +152,28 @@ func (j rejoiner) connect(ctx context.Context, net *peer.Net, f *folder.Folder, 
 		if slices.Contains(addrs[:i], addr) {
 			continue
 		}
-		if _, remote, _ := net.CallAddr(ctx, addr, cluster.MethodHello, nil); remote.Node != 0 { // the certificate is enough
-			from, from.Addr = remote, addr
+		_, remote, _ := net.CallAddr(ctx, addr, cluster.MethodHello, nil) // the certificate is enough
+		remote.Addr = addr
+		if remote.Node != 0 && best == nil {
+			from = remote
 		}
-		c, err := rejoin.Connect(ctx, former, func(ctx context.Context, request []byte) ([]byte, error) {
+		c, err := rejoin.Connect(ctx, self, remote.Node, func(ctx context.Context, request []byte) ([]byte, error) {
 			reply, _, err := net.CallAddr(ctx, addr, cluster.MethodRejoin, request)
 			return reply, err
 		})
-		if err == nil {
-			return c, from, nil
-		}
-		if errors.Is(err, covey.NotFound) {
+		switch {
+		case errors.Is(err, covey.NotFound):
 			unknown = addr
+		case err != nil:
+			errs = append(errs, fmt.Errorf("%s: %w", addr, err))
+		case !c.Same && !c.Stalled:
+			return c, remote, nil
+		case best == nil || c.Better(best):
+			best, from = c, remote
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", addr, err))
+	}
+	if best != nil {
+		return best, from, best.Refusal(from.Addr)
 	}
 	if unknown != "" { // the addresses that did not respond do not matter
 		return nil, from, covey.Errorf(covey.NotFound, "the cluster at %s has no record of a takeover from this node", unknown)
@@ -184,7 +197,11 @@ func (j rejoiner) merge(ctx context.Context, r *folder.Rejoin) (report admin.Rej
 		return report, 0, err
 	}
 	defer net.Close()
-	c, from, err := j.connect(ctx, net, old.folder, r.Peers)
+	self, err := rejoinCaller(old.folder)
+	if err != nil {
+		return report, 0, err
+	}
+	c, from, err := j.connect(ctx, net, self, r.Peers)
 	if err != nil {
 		return report, 0, err
 	}
@@ -208,9 +225,15 @@ func (j rejoiner) checkSpace(r *folder.Rejoin) error {
 		bytesize.Format(r.Needed), bytesize.Format(free), r.OldDir())
 }
 
-// serveRejoin lets a former main node merge its mail through this node.
+// serveRejoin lets an excluded or rolled-back node merge its mail through this node.
 func (n *Node) serveRejoin() {
 	s := rejoin.Server{Directory: n.engine.directory, Transfer: n.control.Transfer, DiskUsed: n.replicaBytes, Logger: n.log}
+	s.Folder, s.Log, s.Host = n.dataDir, n.engine.log, n.engine.host
+	s.Rejoined = n.links.Lineage().Forget
+	s.Remove = func(ctx context.Context, id covey.NodeID) error {
+		_, err := control.WaitForMove(ctx, n.control.RemoveNode, admin.NodeRequest{Node: id.String()}, func(control.MoveUpdate) {})
+		return err
+	}
 	n.links.HandleJoin(cluster.MethodRejoin, s.Serve)
 }
 

@@ -174,7 +174,7 @@ type clusterCmd struct {
 
 	Takeover clusterTakeoverCmd `cmd:"" help:"Make this standby the main node after the main node has failed. Run it on the standby, running or stopped."`
 	Recover  clusterRecoverCmd  `cmd:"" help:"Turn the survivors of a permanently lost majority into a working cluster. Run it on one survivor, running or stopped, while any other survivors are running."`
-	Rejoin   clusterRejoinCmd   `cmd:"" help:"After a takeover, merge the newer mail of the stopped old main node into the cluster, and prepare it to join as the standby."`
+	Rejoin   clusterRejoinCmd   `cmd:"" help:"After a takeover or a disk rollback, merge the mail that only this stopped node has into the cluster, and prepare it to join as a new node."`
 	GiveUp   clusterGiveUpCmd   `cmd:"" help:"After a recovery, recreate the shards that had no surviving replica, without their mail."`
 	Renew    clusterRenewCmd    `cmd:"" name:"renew-uidvalidity" help:"After restoring a file system snapshot, give every folder a new UIDVALIDITY and keep the POP3 UIDLs. Run it before starting the node."`
 }

@@ -18,7 +18,7 @@ type clusterRejoinCmd struct {
 	Force      bool     `help:"Join even if the disk seems too small for a copy of the cluster's mail."`
 }
 
-// Run merges the old main node's mail and prepares the node to join.
+// Run merges the old node's mail and prepares the node to join.
 func (c *clusterRejoinCmd) Run(ctx context.Context, io stdio) error {
 	dir, err := c.dir()
 	if err != nil {
@@ -33,30 +33,52 @@ func (c *clusterRejoinCmd) Run(ctx context.Context, io stdio) error {
 	cfg.Cluster.Join = append(c.Join, cfg.Cluster.Join...)
 	r, err := node.Rejoin(ctx, cfg, node.RejoinOptions{IgnoreSpace: c.Force})
 	if errors.Is(err, node.ErrLocked) {
-		return fmt.Errorf("a node or another command is using %s: run this command on the old main node, after stopping it", dir)
+		return fmt.Errorf("a node or another command is using %s: run this command on the node that has to rejoin, after stopping it", dir)
 	}
-	if err != nil && r.Takeover.IsZero() { // the merge has not started
+	started := r.SameCluster || !r.Takeover.IsZero()
+	if err != nil && !started {
 		return err
 	}
 	text := io
 	if c.JSON {
 		text.out, err = io.err, cmp.Or(err, io.json(r))
 	}
-	if !r.Takeover.IsZero() {
+	if started {
 		printRejoinReport(text, r)
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(text.out, "\nStart the node, which then copies the cluster's mail and becomes the standby:", c.source().startHint(dir))
-	if len(r.Problems) > 0 {
+	return printRejoinAdvice(text, r, c.source().startHint(dir))
+}
+
+// printRejoinAdvice says what follows a finished merge. It returns an error if mail may be missing.
+func printRejoinAdvice(io stdio, r admin.RejoinReport, start string) error {
+	switch {
+	case len(r.Problems) > 0:
+		fmt.Fprintf(io.out, "Keep the old data in %s: it may hold the only copy of some mail.\n", r.OldData)
+	case r.OldData != "":
+		fmt.Fprintf(io.out, "The old data is in %s. Delete it when you no longer need it.\n", r.OldData)
+	}
+	fmt.Fprintln(io.out, "\nStart the node, which then joins as a new node and copies the cluster's mail:", start)
+	if r.Replace != "" {
+		fmt.Fprintf(io.out, "The old node is still a member. Once covey node list shows the new one, run: covey node replace %s NEW\n", r.Replace)
+	}
+	switch {
+	case len(r.Uncertain) > 0:
+		return errors.New("some mail may be missing from the cluster: review the files above, and add those that are wanted with a mail client")
+	case len(r.Problems) > 0:
 		return errors.New("some mail was not merged: fix the problems above, and run the command again while this node is stopped")
 	}
 	return nil
 }
 
 func printRejoinReport(io stdio, r admin.RejoinReport) {
-	fmt.Fprintf(io.out, "Mail that the cluster did not have at the takeover (%s):\n", r.Takeover.Local().Format(time.DateTime))
+	if r.SameCluster {
+		fmt.Fprintln(io.out, "Mail that this node stored after its history parted from the cluster's:")
+	} else {
+		fmt.Fprintf(io.out, "Mail that the cluster did not have at the takeover (%s):\n", r.Takeover.Local().Format(time.DateTime))
+	}
 	fmt.Fprintf(io.out, "  %s merged, %d already there or deleted since\n", plural(r.Merged, "message"), r.Present)
 	if n := r.Outbound - r.AlreadyHeld; n > 0 {
 		fmt.Fprintf(io.out, "  %s queued on hold; on the main node, review covey queue list, then run: covey queue release --all\n", plural(n, "outbound message"))
@@ -68,10 +90,23 @@ func printRejoinReport(io stdio, r admin.RejoinReport) {
 	for _, a := range r.Removed {
 		fmt.Fprintf(io.out, "\nMail was merged into the removed account %s, and will expire with it. To keep it, run on the main node: covey undelete id:%d\n", oneLine(a.Address), a.ID)
 	}
+	if r.Renewed {
+		fmt.Fprintln(io.out, "\nBoth sides may have used the same UIDs, so every folder has a new UIDVALIDITY. Mail clients download their mail again.")
+	}
+	if !r.Erased.IsZero() {
+		fmt.Fprintf(io.out, "\nWarning: this node missed an erasure (%s). The old data may still hold the erased mail, and the merge may have brought back other versions of it, such as drafts. "+
+			"Check the affected accounts, and repeat the erasure.\n", r.Erased.Local().Format(time.DateTime))
+	}
+	printUnmerged(io, r)
+}
+
+func printUnmerged(io stdio, r admin.RejoinReport) {
 	for _, u := range r.Unowned {
 		reason := "was created only on this node"
 		if u.Purged {
 			reason = "no longer exists in the cluster"
+		} else if u.Reused {
+			reason = "has an ID that the cluster uses for a different account"
 		}
 		fmt.Fprintf(io.out, "\nNot merged: account %s %s.\n", oneLine(u.Address), reason)
 		if u.Messages > 0 {
@@ -81,9 +116,17 @@ func printRejoinReport(io stdio, r admin.RejoinReport) {
 			fmt.Fprintln(io.out, "  Queued message:", file)
 		}
 	}
+	for _, d := range r.Deleted {
+		fmt.Fprintf(io.out, "\nNot merged: %s that %s stored and deleted on this node, which covey undelete cannot bring back. Saved in %s\n", plural(d.Messages, "message"), oneLine(d.Address), d.Dir)
+	}
 	for _, p := range r.Problems {
 		fmt.Fprintln(io.out, "\nNot merged:", oneLine(p))
 	}
+	for _, u := range r.Uncertain {
+		fmt.Fprintf(io.out, "  Uncertain: %s of %s, saved in %s\n", plural(u.Messages, "message"), cmp.Or(oneLine(u.Address), "the outbound queue"), u.Dir)
+	}
 	fmt.Fprintln(io.out, "\nOnly mail is merged. Repeat any changes to accounts, passwords, aliases, filters, contacts or settings that were made only on this node.")
-	fmt.Fprintf(io.out, "The old data is in %s. Delete it when you no longer need it.\n", r.OldData)
+	for _, c := range r.Changes {
+		fmt.Fprintf(io.out, "  Changed for %s: %s\n", cmp.Or(oneLine(c.Address), "the cluster"), c.Subject)
+	}
 }

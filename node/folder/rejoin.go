@@ -154,7 +154,7 @@ func (r *Rejoin) save() error {
 func checkNotRejoining(fs durable.FS, dir string) error {
 	_, err := fs.Stat(filepath.Join(dir, rejoiningName))
 	if err == nil {
-		return covey.Errorf(covey.Invalid, "the return of the old main node in %s has not finished: run covey cluster rejoin again", dir)
+		return covey.Errorf(covey.Invalid, "the rejoin of the node in %s has not finished: run covey cluster rejoin again", dir)
 	}
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

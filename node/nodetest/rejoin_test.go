@@ -286,24 +286,6 @@ func TestRejoinMergesQueues(t *testing.T) {
 	}
 }
 
-func TestRejoinRejectsVoter(t *testing.T) {
-	takesLong(t)
-	c := Started(t, 3, Options{Shards: 2})
-	p := splitPair{c, c.nodes[0], c.nodes[1]}
-	sendToAll(p.old, "before")
-	c.WaitFor("every shard has three voters", func() bool {
-		return !slices.ContainsFunc(p.survivor.Status().Shards, func(sh admin.Shard) bool {
-			return len(sh.Replicas) != 3 || slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Learner })
-		})
-	})
-	c.nodes[2].Kill()
-	p.takeOver()
-	_, err := node.Rejoin(t.Context(), p.old.Config, node.RejoinOptions{})
-	if err == nil || !strings.Contains(err.Error(), "Only the main node of a pair") {
-		t.Errorf("rejoin a former voter: %v", err)
-	}
-}
-
 // A failingFS fails every change of a name or a directory after a number of them.
 type failingFS struct {
 	durable.FS

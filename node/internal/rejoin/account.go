@@ -21,6 +21,7 @@ import (
 type message struct {
 	transfer.NewMessage
 	key    key
+	age    age
 	folder string
 	use    storage.SpecialUse
 	body   covey.BodyID
@@ -41,13 +42,14 @@ func (s *shardMerge) eachNew(ctx context.Context, id covey.AccountID, fn func(*m
 			continue
 		}
 		err := s.state.Messages(ctx, storage.Query{Mailbox: box.ID}, func(m *storage.Message) error {
-			if isNew, err := s.isNew(id, m.Body); err != nil || !isNew {
+			age, err := s.ageOf(id, m.Body)
+			if err != nil || age == beforeFork {
 				return err
 			}
 			return fn(&message{
 				NewMessage: transfer.NewMessage{Flags: m.Flags, Date: m.Date, Prefix: m.Prefix},
 				key:        key{inFolder, s.id, uint64(box.ID), uint64(m.UID)},
-				folder:     box.Name, use: box.Use, body: m.Body, size: m.Size - int64(len(m.Prefix)),
+				folder:     box.Name, age: age, use: box.Use, body: m.Body, size: m.Size - int64(len(m.Prefix)),
 			})
 		})
 		if err != nil {
@@ -62,7 +64,8 @@ func (s *shardMerge) eachNew(ctx context.Context, id covey.AccountID, fn func(*m
 func (s *shardMerge) mergeQueue(ctx context.Context) error {
 	byAccount := map[covey.AccountID][]message{}
 	err := s.old.Mail.Queue(ctx, s.id, func(q *storage.Queued) error {
-		if q.Index <= s.fork(s.id) {
+		age := s.fork(s.id).ageOf(q.Index)
+		if age == beforeFork {
 			return nil
 		}
 		extents, err := s.state.Body(q.Body)
@@ -73,7 +76,7 @@ func (s *shardMerge) mergeQueue(ctx context.Context) error {
 		for _, r := range q.Rest {
 			byAccount[r.Account] = append(byAccount[r.Account], message{
 				NewMessage: transfer.NewMessage{Date: q.Time, Prefix: delivery.QueuedPrefix(q, r)},
-				key:        key{inQueue, s.id, q.Index, uint64(r.Account)}, folder: r.Mailbox, body: q.Body, size: size,
+				key:        key{inQueue, s.id, q.Index, uint64(r.Account)}, age: age, folder: r.Mailbox, body: q.Body, size: size,
 			})
 		}
 		return err
@@ -187,7 +190,7 @@ func (a *accountMerge) compare(ctx context.Context, list messages) error {
 		waiting = append(waiting, d...)
 	}
 	// An older message that the old node had in a folder too is at most an identical twin.
-	shared := covey.BodyID(a.fork(a.owner.Shard))
+	shared := covey.BodyID(a.fork(a.owner.Shard).Low)
 	if a.hadNoCopy() {
 		shared = 0
 	}
@@ -219,7 +222,7 @@ func (a *accountMerge) compare(ctx context.Context, list messages) error {
 // add stores a message unless the cluster has or had it.
 func (a *accountMerge) add(ctx context.Context, m *message) error {
 	// The cluster may have got a new message through an account move, but not from its first shard.
-	moved := m.key.Kind == inFolder && a.owner.Shard == a.id && uint64(m.body) <= a.fork(a.id)
+	moved := m.key.Kind == inFolder && a.owner.Shard == a.id && uint64(m.body) <= a.fork(a.id).Low
 	// Messages of earlier runs claim their copies too, which would otherwise stand for identical ones.
 	match := a.have.Claim(a.digests[m.body], m.folder)
 	if done := a.journal.done[m.key]; done || moved || match != (inventory.Match{}) {
@@ -227,6 +230,9 @@ func (a *accountMerge) add(ctx context.Context, m *message) error {
 			a.journal.add(m.key)
 		}
 		return nil
+	}
+	if m.age == inDoubt { // the cluster may have purged it
+		return a.setAside(ctx, a.uncertain, a.owner.ID, m.Prefix, m.body)
 	}
 	if err := a.open(ctx, m); err != nil {
 		return err

@@ -1,5 +1,5 @@
-// Package rejoin adds the mail that a former main node stored after a takeover to the cluster that
-// went on without it. It reads a stopped node and writes through package transfer. DESIGN.md explains
+// Package rejoin adds the mail that only an excluded or rolled-back node has to the cluster that
+// continued without it. It reads a stopped node and writes through package transfer. DESIGN.md explains
 // how it finds that mail and why it can be repeated.
 package rejoin
 
@@ -9,10 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"sort"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
@@ -23,10 +20,10 @@ import (
 	"github.com/covey-mail/covey/transfer"
 )
 
-// OldNode is the stopped former main node. All fields are required.
+// OldNode is the stopped node that rejoins. All fields are required.
 type OldNode struct {
 	FS        durable.FS
-	Dir       string // its data directory, where Merge keeps a journal and saves queued mail without an owner
+	Dir       string // its data directory, where Merge keeps its progress and saves the mail that it does not merge
 	Log       *seglog.Log
 	Directory *directory.Service
 	Shards    covey.ShardID // the highest shard that it may have
@@ -41,18 +38,25 @@ type OldNode struct {
 type merge struct {
 	old     OldNode
 	cluster *Cluster
+	plan    plan
 	journal *journal
 	report  admin.RejoinReport
 	unowned map[covey.AccountID]*admin.UnownedAccount
 	owners  map[covey.AccountID]owner        // cache for ownerOf
+	reused  map[covey.AccountID]bool         // IDs that the cluster has given to another account
 	waiting map[covey.AccountID][]queuedBody // the cluster's delivery queues, as of the start
 	sending *recipientSet                    // the cluster's outbound queues; nil until they are needed
+
+	uncertain, deleted savedMail
 }
 
 // Merge adds the old node's new mail to the cluster. Mail that cannot be read or stored is listed in the
 // report. An error means that the merge was interrupted. In both cases, another call continues it.
 func Merge(ctx context.Context, old OldNode, c *Cluster) (_ admin.RejoinReport, err error) {
 	m := &merge{old: old, cluster: c, unowned: map[covey.AccountID]*admin.UnownedAccount{}, owners: map[covey.AccountID]owner{}}
+	m.reused = map[covey.AccountID]bool{}
+	m.uncertain = savedMail{"uncertain", &m.report.Uncertain, map[string]int{}}
+	m.deleted = savedMail{"deleted", &m.report.Deleted, map[string]int{}}
 	if m.journal, err = openJournal(old.FS, old.Dir); err != nil {
 		return m.report, fmt.Errorf("open the list of merged messages: %w", err)
 	}
@@ -60,17 +64,30 @@ func Merge(ctx context.Context, old OldNode, c *Cluster) (_ admin.RejoinReport, 
 	for _, id := range slices.Sorted(maps.Keys(m.unowned)) {
 		m.report.Unowned = append(m.report.Unowned, *m.unowned[id])
 	}
-	m.report.Takeover = c.Time
+	if len(m.report.Uncertain) > 0 {
+		m.problem("messages that are either new or were purged or sent by the cluster, because it is unknown where exactly this node's history parted from the cluster's")
+	}
+	if c.Erased.After(old.Directory.LastErasure()) || !c.Same && c.Erased.After(c.Time) {
+		m.report.Erased = c.Erased
+	}
+	m.report.Takeover, m.report.SameCluster = c.Time, c.Same
 	return m.report, err
 }
 
 func (m *merge) run(ctx context.Context) error {
-	// Accounts without mail are listed too, because the operator has to create them again.
-	for id := m.cluster.NextAccount; id < m.old.Directory.NextAccountID(); id++ {
-		if _, err := m.withoutOwner(ctx, id); err != nil {
-			return err
-		}
+	if err := m.loadPlan(ctx); err != nil {
+		return fmt.Errorf("find where the histories parted: %w", err)
 	}
+	if m.plan.Renew {
+		if _, err := m.cluster.send(ctx, opRenew, m.plan.Era, nil); err != nil {
+			return fmt.Errorf("renew UIDVALIDITY: %w", err)
+		}
+		m.report.Renewed = true
+	}
+	if err := m.listNewAccounts(ctx); err != nil {
+		return err
+	}
+	m.noteDirectoryChanges(ctx)
 	if err := m.readWaiting(ctx); err != nil {
 		return err
 	}
@@ -87,7 +104,20 @@ func (m *merge) run(ctx context.Context) error {
 			return fmt.Errorf("merge shard %d: %w", id, err)
 		}
 	}
-	return nil
+	return m.finish(ctx)
+}
+
+// finish tells the cluster that the old node is gone.
+func (m *merge) finish(ctx context.Context) error {
+	if !m.cluster.Extended {
+		return nil
+	}
+	var member covey.NodeID
+	err := m.cluster.ask(ctx, opFinish, 0, nil, &member)
+	if member != 0 {
+		m.report.Replace = member.String()
+	}
+	return err
 }
 
 func (m *merge) problem(format string, args ...any) {
@@ -97,65 +127,6 @@ func (m *merge) problem(format string, args ...any) {
 	} else if n == maxProblems {
 		m.report.Problems = append(m.report.Problems, "further problems are not listed")
 	}
-}
-
-// fork returns the last index at which the old node's log of a shard and the cluster's agree.
-func (m *merge) fork(id covey.ShardID) uint64 {
-	return fork(m.old.Log.Group(id), directory.Takeover{Ends: m.cluster.Ends}.End(id))
-}
-
-// terms is the part of a Raft log that fork reads.
-type terms interface {
-	FirstIndex() (uint64, error)
-	LastIndex() (uint64, error)
-	Term(index uint64) (uint64, error)
-}
-
-// fork is normally end.Index. But a main node sends entries before they are on its own disk, so after a
-// power failure it may have replaced some that the standby has. Those have a later term.
-func fork(log terms, end directory.LogEnd) uint64 {
-	first, _ := log.FirstIndex() // neither fails
-	last, _ := log.LastIndex()
-	replaced := func(index uint64) bool {
-		term, err := log.Term(index)
-		return err == nil && term > end.Term
-	}
-	if last = min(last, end.Index); last < first || !replaced(last) {
-		return end.Index
-	}
-	return first - 1 + uint64(sort.Search(int(last-first), func(i int) bool { return replaced(first + uint64(i)) }))
-}
-
-// ownerOf returns the cluster's account that is the same as the old node's, or the zero value. Both
-// sides may have assigned the IDs from NextAccount on, to different people.
-func (m *merge) ownerOf(ctx context.Context, id covey.AccountID) (owner, error) {
-	o, known := m.owners[id]
-	if known || id == 0 || id >= m.cluster.NextAccount {
-		return o, nil
-	}
-	o, err := m.cluster.findOwner(ctx, id)
-	if err != nil {
-		return o, err
-	}
-	was, err := findOwner(ctx, m.old.Directory, id)
-	if err != nil {
-		return o, err
-	}
-	if o.Held = o.Held || was.Held; was.ID != 0 && !was.Created.Equal(o.Created) {
-		o = owner{}
-	}
-	m.owners[id] = o
-	return o, nil
-}
-
-// withoutOwner returns the report's entry for an account that the cluster does not have. It returns nil
-// if the old node has purged the account too.
-func (m *merge) withoutOwner(ctx context.Context, id covey.AccountID) (*admin.UnownedAccount, error) {
-	was, err := findOwner(ctx, m.old.Directory, id)
-	if err == nil && was.ID != 0 && m.unowned[id] == nil {
-		m.unowned[id] = &admin.UnownedAccount{ID: id, Address: was.Address, Purged: id < m.cluster.NextAccount}
-	}
-	return m.unowned[id], err
 }
 
 // isLost reports whether the cluster cannot store mail in a shard yet, and if so lists that as a problem.
@@ -192,7 +163,14 @@ func (s *shardMerge) run(ctx context.Context) error {
 		return err
 	}
 	err := s.old.Mail.Fingerprints(ctx, s.id, func(f storage.Fingerprint) error {
-		return s.mergeAccount(ctx, f.Account, func(fn func(*message) error) error { return s.eachNew(ctx, f.Account, fn) })
+		list := func(fn func(*message) error) error { return s.eachNew(ctx, f.Account, fn) }
+		if err := s.mergeAccount(ctx, f.Account, list); err != nil {
+			return err
+		}
+		if err := s.mergeSnoozes(ctx, f.Account); err != nil {
+			return err
+		}
+		return s.noteChanges(ctx, f.Account)
 	})
 	if err != nil {
 		return err
@@ -228,35 +206,22 @@ func (s *shardMerge) hadNoCopy() bool {
 	return int(s.id) < len(s.cluster.Ends) && s.cluster.Ends[s.id].Index == 0
 }
 
-// isNew reports whether the old node first stored one of an account's bodies after the takeover.
-func (s *shardMerge) isNew(account covey.AccountID, body covey.BodyID) (bool, error) {
+// ageOf says when the old node first stored one of an account's bodies.
+func (s *shardMerge) ageOf(account covey.AccountID, body covey.BodyID) (age, error) {
 	origin, err := s.state.ObjectID(account, storage.EmailObject, uint64(body))
 	if errors.Is(err, storage.ErrMoved) { // outbound mail that has stayed behind
 		origin, err = storage.ObjectID{Shard: s.id, Number: uint64(body)}, nil
 	}
-	return s.hadNoCopy() || origin.Number > s.fork(origin.Shard), err
+	switch {
+	case err != nil || s.hadNoCopy():
+		return afterFork, err
+	case s.old.Log.Group(origin.Shard).Empty(): // the fork of a shard without a replica is unknown
+		return s.fork(s.id).ageOf(uint64(body)), nil
+	}
+	return s.fork(origin.Shard).ageOf(origin.Number), nil
 }
 
 // read calls fn with a body of the old node.
 func (s *shardMerge) read(ctx context.Context, body covey.BodyID, fn func(io.Reader) error) error {
 	return s.old.Mail.Bodies(ctx, s.id, []covey.BodyID{body}, func(_ covey.BodyID, r io.Reader) error { return fn(r) })
-}
-
-// saveFile writes a queued message without an owner to a file, and lists that in the report.
-func (s *shardMerge) saveFile(ctx context.Context, u *admin.UnownedAccount, prefix []byte, body covey.BodyID) error {
-	path := filepath.Join(s.old.Dir, "unmerged", fmt.Sprintf("%d-%d-%d.eml", u.ID, s.id, body))
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	return s.read(ctx, body, func(r io.Reader) error {
-		content, err := io.ReadAll(r)
-		if err != nil {
-			s.problem("queued message for %s: %v", u.Address, err)
-			return ctx.Err()
-		}
-		if !slices.Contains(u.Files, path) {
-			u.Files = append(u.Files, path)
-		}
-		return durable.WriteFile(s.old.FS, path, slices.Concat(prefix, content), 0o600)
-	})
 }

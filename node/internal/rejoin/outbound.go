@@ -43,7 +43,8 @@ func (m *merge) readSending(ctx context.Context) error {
 // have it yet.
 func (s *shardMerge) mergeOutbound(ctx context.Context, o *storage.OutgoingMessage) error {
 	k := key{Kind: inOutbound, Shard: s.id, A: o.Number}
-	if isNew, err := s.isNew(o.Account, covey.BodyID(o.Number)); err != nil || !isNew {
+	age, err := s.ageOf(o.Account, covey.BodyID(o.Number))
+	if err != nil || age == beforeFork {
 		return err
 	}
 	if canceled, err := s.isCanceled(ctx, o); err != nil || canceled {
@@ -74,6 +75,9 @@ func (s *shardMerge) mergeOutbound(ctx context.Context, o *storage.OutgoingMessa
 	out.Recipients = slices.DeleteFunc(out.Recipients, func(r storage.Addressee) bool {
 		return s.sending.has[s.sending.hash(o.ID, r.Address)] || s.sending.has[s.sending.hash(mergedID(o.ID), r.Address)]
 	})
+	if len(out.Recipients) > 0 && age == inDoubt { // the cluster may have sent it
+		return s.setAside(ctx, s.uncertain, 0, nil, covey.BodyID(o.Number))
+	}
 	if len(out.Recipients) > 0 {
 		cmd := storage.Deliver{ID: mergedID(o.ID), Time: o.Time, Hash: hold.Mark(), Sender: o.Sender, Outgoing: out}
 		if rejected, err := s.requeue(ctx, shard, cmd, covey.BodyID(o.Number)); err != nil {

@@ -1,0 +1,25 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/covey-mail/covey/node/admin"
+)
+
+func TestRejoinKeepsOldDataInDoubt(t *testing.T) {
+	r := admin.RejoinReport{
+		OldData: "old", Replace: "1234", Problems: []string{"doubt"},
+		Uncertain: []admin.SavedMail{{Address: "a@example.org", Messages: 2, Dir: "old/files"}},
+	}
+	var out strings.Builder
+	printRejoinReport(stdio{out: &out}, r)
+	if err := printRejoinAdvice(stdio{out: &out}, r, "covey serve"); err == nil || strings.Contains(out.String(), "Delete") {
+		t.Errorf("got %v, want an error and no advice to delete:\n%s", err, &out)
+	}
+	for _, want := range []string{"2 messages of a@example.org, saved in old/files", "Keep the old data", "covey node replace 1234"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the output lacks %q:\n%s", want, &out)
+		}
+	}
+}

@@ -9,7 +9,7 @@ type Metrics struct {
 }
 
 func newMetrics() *Metrics {
-	return &Metrics{
+	m := &Metrics{
 		attempts: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "covey_logon_tries_total",
 			Help: "Login attempts by protocol and outcome: ok, code (correct password, two-factor code required), denied, limited, unavailable.",
@@ -19,6 +19,12 @@ func newMetrics() *Metrics {
 			Help: "Logins verified from the ten-minute password cache, without hashing.",
 		}),
 	}
+	// Alerts cannot see the increase that creates a series.
+	for _, protocol := range []string{"api", "imap", ProtocolManageSieve, "pop3", "submission", "web"} {
+		m.attempts.WithLabelValues(protocol, "limited")
+		m.attempts.WithLabelValues(protocol, "unavailable")
+	}
+	return m
 }
 
 // Collectors returns the counters for the caller to register.

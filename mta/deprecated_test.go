@@ -25,7 +25,9 @@ func TestDeprecatedSidecarAPI(t *testing.T) {
 	}
 	got := make(map[string]float64)
 	for _, f := range families {
-		got[f.GetName()] = f.GetMetric()[0].GetCounter().GetValue()
+		for _, m := range f.GetMetric() {
+			got[f.GetName()] += m.GetCounter().GetValue()
+		}
 	}
 	if n, ok := got["covey_mta_sidecar_failures_total"]; !ok || n != 0 || got["covey_mta_lookups_total"] != 1 {
 		t.Errorf("metrics: %v, want one lookup and the sidecar counter at zero", got)

@@ -13,7 +13,7 @@ type metrics struct {
 }
 
 func newMetrics() metrics {
-	return metrics{
+	m := metrics{
 		lookups: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "covey_mta_lookups_total",
 			Help: "MTA table lookups by map and outcome: found, nothing (not found), later (temporary failure), refused (invalid request).",
@@ -23,6 +23,11 @@ func newMetrics() metrics {
 			Help: "Deprecated and always zero: the node answers all lookups itself.",
 		}),
 	}
+	// Alerts cannot see the increase that creates a series.
+	for _, name := range []string{"transport", "mailbox", "alias", "senders", "domain"} {
+		m.lookups.WithLabelValues(name, "later")
+	}
+	return m
 }
 
 // Collectors returns the Server's metrics for the caller to register.

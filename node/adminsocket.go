@@ -37,6 +37,7 @@ func (n *Node) startAdmin(context.Context) error {
 	n.startedControl.Store(n.control)
 	n.serveRejoin()
 	n.metrics.MustRegister(n.control.Collectors()...)
+	n.registerAvailability()
 	n.background.Go(func() { n.control.Run(n.work) })
 	n.background.Go(func() { n.control.RunRebalances(n.work) })
 	n.background.Go(func() { n.control.RunCompactions(n.work) })
@@ -52,7 +53,8 @@ func (n *Node) startAdmin(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("open admin socket: %w", err)
 	}
-	n.servers.admin = serveHTTP(l, n.control.Handler(), n.log)
+	n.servers.log = n.newServerLogger()
+	n.servers.admin = serveHTTP(l, n.control.Handler(), n.servers.log.With("component", "node"))
 	return nil
 }
 

@@ -25,8 +25,8 @@ func (n *Node) newConsole() (err error) {
 	}
 	n.servers.console, err = console.New(console.Config{
 		Control: n.control, Directory: n.engine.directory, Logon: n.logon, SSO: n.sso,
-		API:       api.New(api.Config{Control: n.control, ClientOf: console.ClientOf, Logger: n.cfg.Logger}),
-		KnownHost: n.isConsoleHost, Hostname: n.cfg.Node.Hostname, Proxies: n.servers.proxies, Logger: n.cfg.Logger,
+		API:       api.New(api.Config{Control: n.control, ClientOf: console.ClientOf, Logger: n.servers.log}),
+		KnownHost: n.isConsoleHost, Hostname: n.cfg.Node.Hostname, Proxies: n.servers.proxies, Logger: n.servers.log,
 	})
 	return err
 }

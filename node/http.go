@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -33,7 +34,7 @@ func serveHTTP(l net.Listener, h http.Handler, log *slog.Logger) *httpServer {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &httpServer{cancel: cancel}
 	s.srv = &http.Server{
-		Handler: s.track(h), ConnContext: admin.ConnContext, BaseContext: func(net.Listener) context.Context { return ctx },
+		Handler: s.track(logPanics(h, log)), ConnContext: admin.ConnContext, BaseContext: func(net.Listener) context.Context { return ctx },
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), // failed TLS handshakes, for example
 	}
@@ -43,6 +44,23 @@ func serveHTTP(l net.Listener, h http.Handler, log *slog.Logger) *httpServer {
 		}
 	})
 	return s
+}
+
+// logPanics logs the panics of h as errors. http.Server would log them only at debug level.
+func logPanics(h http.Handler, log *slog.Logger) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			v := recover()
+			if v == nil {
+				return
+			}
+			if v != http.ErrAbortHandler {
+				log.Error("request panicked", "panic", v, "stack", string(debug.Stack()))
+			}
+			panic(http.ErrAbortHandler)
+		}()
+		h.ServeHTTP(w, r)
+	})
 }
 
 // track wraps h so that stop can wait for its requests. http.Server closes connections but does not

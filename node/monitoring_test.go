@@ -2,6 +2,8 @@ package node
 
 import (
 	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -66,7 +68,7 @@ func unknownNames(metrics map[string][]string, expr, text string) (unknown []str
 		if ok {
 			available = append(available, labels...)
 			check(slices.Concat(scraped, labels), `(\w+)[=!]~?=?"`, m[2])
-		} else if !strings.HasSuffix(m[2], "(") && m[1] != "or" && m[1] != "unless" {
+		} else if !strings.HasSuffix(m[2], "(") && !slices.Contains([]string{"and", "or", "unless", "offset"}, m[1]) {
 			unknown = append(unknown, m[1])
 		}
 	}
@@ -77,9 +79,7 @@ func unknownNames(metrics map[string][]string, expr, text string) (unknown []str
 
 func TestDashboardAndAlertsUseExistingMetrics(t *testing.T) {
 	t.Parallel()
-	cfg := config(t.TempDir())
-	cfg.Inbound.Clamd, cfg.Inbound.ClamdDown = filepath.Join(t.TempDir(), "missing.sock"), "pass" // for its metrics
-	n := withUsers(t, cfg)
+	n := withUsers(t, configWithScanners(t))
 	send(t, n, "so that the histograms have samples")
 	var metrics map[string][]string
 	servertest.WaitFor(t, "the message is counted", func() bool {
@@ -141,5 +141,76 @@ func TestDashboardAndAlertsUseExistingMetrics(t *testing.T) {
 		if m := regexp.MustCompile(`^label_values\((.*), (\w+)\)$`).FindStringSubmatch(v.Query); m != nil {
 			check("a variable", m[1], "{{"+m[2]+"}}")
 		}
+	}
+}
+
+// configWithScanners enables the scanners for the sake of their metrics. Neither of them works.
+func configWithScanners(t *testing.T) Config {
+	rspamd := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(rspamd.Close)
+	cfg := config(t.TempDir())
+	cfg.Inbound.Clamd, cfg.Inbound.ClamdDown = filepath.Join(t.TempDir(), "missing.sock"), "pass"
+	cfg.Inbound.Rspamd, cfg.Inbound.RspamdDown = rspamd.URL, "pass"
+	return cfg
+}
+
+// scrape returns the body of /metrics.
+func scrape(n *Node) string {
+	w := httptest.NewRecorder()
+	health{reg: n.metrics}.handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	return w.Body.String()
+}
+
+// Prometheus cannot see the increase that creates a series.
+func TestAlertSeriesStartAtZero(t *testing.T) {
+	t.Parallel()
+	exempt := []string{
+		"covey_standby_in_sync", "covey_standby_lag_seconds", // a gauge for each standby
+		"covey_certificate_expiry_timestamp_seconds", // a gauge for each certificate
+		"covey_disk_until_full_seconds",              // 0 would mean that the disk is full
+		"covey_replica_checkpoints_total",            // its rule needs repeated failures
+	}
+	rules, err := os.ReadFile("../deploy/prometheus/alerts.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	metrics := scrape(withUsers(t, configWithScanners(t)))
+	selector := regexp.MustCompile(`(covey_\w+)(?:\{(\w+)=~?"([^"]*)"\}|(\{))?`)
+	for _, m := range selector.FindAllStringSubmatch(string(rules), -1) {
+		name, label, values := m[1], m[2], m[3]
+		if m[4] != "" {
+			t.Errorf("%s: this test supports only one = or =~ matcher", name)
+		}
+		for value := range strings.SplitSeq(values, "|") {
+			series := name + `\b.*`
+			if label != "" {
+				series += label + `="` + value + `".*`
+			}
+			if strings.HasSuffix(name, "_total") {
+				series += " 0"
+			}
+			found := regexp.MustCompile("(?m)^" + series + "$").MatchString(metrics)
+			if !found && !slices.Contains(exempt, name) {
+				t.Errorf("a new node has no series that matches %s", series)
+			}
+		}
+	}
+}
+
+func TestPanicsAreCounted(t *testing.T) {
+	t.Parallel()
+	n := withUsers(t, config(t.TempDir()))
+	log := n.servers.log.With("component", "test")
+	log.Error("an ordinary error")
+	for _, v := range []any{"a bug", http.ErrAbortHandler} {
+		s := httptest.NewServer(logPanics(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(v) }), log))
+		if res, err := s.Client().Get(s.URL); err == nil {
+			_ = res.Body.Close()
+			t.Errorf("panic(%v) did not abort the response", v)
+		}
+		s.Close()
+	}
+	if got := regexp.MustCompile(`(?m)^covey_panics_total .*`).FindString(scrape(n)); got != "covey_panics_total 1" {
+		t.Errorf("got %q, want 1 panic", got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -51,6 +52,7 @@ type servers struct {
 	consoles []*httpServer
 	metrics  []*httpServer
 	admin    *httpServer
+	log      *slog.Logger    // counts panics
 	maxConns int             // connection limit per listener
 	proxies  []netip.Prefix  // trusted webmail proxies
 	searches *search.Limiter // shared by IMAP and webmail
@@ -187,7 +189,7 @@ func (n *Node) newServers() (err error) {
 	n.servers.smtp, err = smtpd.New(smtpd.Config{
 		Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), MaxMessageBytes: lim.MessageSize, MaxRecipients: lim.Recipients,
 		Local: n.engine.directory.Local, Strangers: localSenderPolicies[lim.LocalSenders],
-		ClearText: clearText, TrustedLMTP: trusted, LMTPClients: n.certs.lmtpClients(), Listeners: listeners, ServeMetrics: conns, Logger: n.cfg.Logger, Metrics: sm,
+		ClearText: clearText, TrustedLMTP: trusted, LMTPClients: n.certs.lmtpClients(), Listeners: listeners, ServeMetrics: conns, Logger: n.servers.log, Metrics: sm,
 	}, smtpd.Services{Delivery: n.delivery, Directory: n.engine.directory, Logon: n.logon, Register: n.logon, Admit: n.engine.mailboxes.Admit, Inbound: checker})
 	if err != nil {
 		return err
@@ -197,7 +199,7 @@ func (n *Node) newServers() (err error) {
 		Alike:       func() bool { return n.engine.directory.Level() >= directory.LevelSessions },
 		Era:         n.engine.directory.EraID,
 		Latest:      func() bool { return n.engine.directory.Level() >= directory.LevelHeadings },
-		AppendLimit: lim.MessageSize, PerUser: lim.SessionsPerUser, Memory: n.memory.requests, Searches: n.servers.searches, Logger: n.cfg.Logger, Metrics: im,
+		AppendLimit: lim.MessageSize, PerUser: lim.SessionsPerUser, Memory: n.memory.requests, Searches: n.servers.searches, Logger: n.servers.log, Metrics: im,
 	})
 	if err != nil {
 		return err
@@ -255,7 +257,7 @@ func (n *Node) serve(name string, l net.Listener) {
 	if name == "metrics" {
 		h := health{reg: n.metrics, ready: n.readyErr, warnings: n.warnings, debug: n.cfg.Node.Debug,
 			status: func(ctx context.Context) (any, error) { return n.control.Status(ctx, admin.Empty{}) }}
-		n.servers.metrics = append(n.servers.metrics, serveHTTP(n.proxied(name, l), h.handler(), n.log))
+		n.servers.metrics = append(n.servers.metrics, serveHTTP(n.proxied(name, l), h.handler(), n.servers.log.With("component", "node")))
 		return
 	}
 	n.servers.serving.Go(func() { n.serveMail(name, l) })

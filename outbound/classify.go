@@ -169,7 +169,7 @@ func (s *sender) result(j job, to storage.OutgoingRecipient, end storage.Attempt
 			r.End = storage.Refused
 		}
 	}
-	s.cfg.Metrics.attempts.WithLabelValues(outcomeLabel(r.End)).Inc()
+	s.cfg.countAttempt(to, r.End)
 	s.cfg.countResult(m, &to, r.End)
 	level := slog.LevelInfo
 	if r.End == storage.NotBegun {

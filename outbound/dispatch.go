@@ -65,6 +65,7 @@ type leaderTerm struct {
 	reopen atomic.Bool // the next pass must clear t.paused and t.offered
 
 	reports reportState // used only by reporting passes, which never overlap
+	scan    queueScan   // used only by poll
 }
 
 // A passState tracks the background passes (scans of a shard's queue) for sending or for reporting.
@@ -138,7 +139,7 @@ func (d *dispatcher) poll() {
 	d.mu.Lock()
 	led := maps.Clone(d.led)
 	d.mu.Unlock()
-	var waiting int
+	var waiting, held, pending int
 	var oldest time.Time
 	for id, t := range led {
 		r, err := d.cfg.Shards.Local(id)
@@ -147,8 +148,12 @@ func (d *dispatcher) poll() {
 		}
 		messages, recipients, since, err := r.OutgoingLength()
 		if err != nil || messages == 0 {
+			t.scan = queueScan{}
 			continue
 		}
+		counts := t.scan.advance(d.cfg, r, countBatch/len(led)+1)
+		held += counts.held
+		pending += counts.pending
 		waiting += recipients
 		if oldest.IsZero() || since.Before(oldest) {
 			oldest = since
@@ -161,6 +166,8 @@ func (d *dispatcher) poll() {
 		d.mu.Unlock()
 	}
 	d.cfg.Metrics.setQueue(waiting, oldest, d.cfg.Now())
+	d.cfg.Metrics.held.Set(float64(held))
+	d.cfg.Metrics.pending.Set(float64(pending))
 }
 
 // startPassLocked starts a pass. If one is already running, it schedules another to follow it.

@@ -4,21 +4,26 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/covey-mail/covey/storage"
 )
 
 // Metrics holds the metrics for outbound mail.
 type Metrics struct {
 	Uncertain prometheus.Counter // recipients who may receive a message twice
 
-	attempts *prometheus.CounterVec
-	dane     *prometheus.CounterVec
-	queued   prometheus.Gauge
-	oldest   prometheus.Gauge
+	attempts   *prometheus.CounterVec
+	dane       *prometheus.CounterVec
+	queued     prometheus.Gauge
+	oldest     prometheus.Gauge
+	held       prometheus.Gauge
+	pending    prometheus.Gauge
+	remoteSent prometheus.Counter
 }
 
 // NewMetrics returns unregistered Metrics.
 func NewMetrics() *Metrics {
-	return &Metrics{
+	m := &Metrics{
 		Uncertain: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "covey_outbound_uncertain_total", Help: "Recipients retried although the remote server may have accepted the message, because it did not reply or a node stopped.",
 		}),
@@ -34,12 +39,26 @@ func NewMetrics() *Metrics {
 		oldest: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "covey_outbound_oldest_seconds", Help: "Age of the oldest message in the outbound queues of the shards that this node leads.",
 		}),
+		held: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "covey_outbound_held", Help: "Queued recipients that are held individually, in the shards that this node leads.",
+		}),
+		pending: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "covey_outbound_pending", Help: "Queued recipients that are neither on hold nor scheduled for later, in the shards that this node leads.",
+		}),
+		remoteSent: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "covey_outbound_remote_sent_total", Help: "Recipients that a remote server or the smarthost has accepted from this node.",
+		}),
 	}
+	// Alerts cannot see the increase that creates a series.
+	for _, end := range []storage.AttemptEnd{storage.NotBegun, storage.Accepted, storage.PutOff, storage.Refused} {
+		m.attempts.WithLabelValues(outcomeLabel(end))
+	}
+	return m
 }
 
 // Collectors returns the collectors, which the caller registers once.
 func (m *Metrics) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.Uncertain, m.attempts, m.dane, m.queued, m.oldest}
+	return []prometheus.Collector{m.Uncertain, m.attempts, m.dane, m.queued, m.oldest, m.held, m.pending, m.remoteSent}
 }
 
 // setQueue records the number of queued recipients and the age of the oldest message.
@@ -50,4 +69,14 @@ func (m *Metrics) setQueue(recipients int, oldest, now time.Time) {
 		age = max(now.Sub(oldest).Seconds(), 0)
 	}
 	m.oldest.Set(age)
+}
+
+// countAttempt counts the outcome for a recipient. Scheduled mail for local users also counts as sent,
+// so remote deliveries have a counter of their own, which shows whether any mail gets out.
+func (c *Config) countAttempt(to storage.OutgoingRecipient, end storage.AttemptEnd) {
+	c.Metrics.attempts.WithLabelValues(outcomeLabel(end)).Inc()
+	sent := end == storage.Accepted || end == storage.AcceptedNoDSN
+	if sent && !staysLocal(to) && !c.Local(to.Domain) {
+		c.Metrics.remoteSent.Inc()
+	}
 }

@@ -284,7 +284,13 @@ func (s *Server) each(f func(*conn)) {
 type errorLog struct{ log *slog.Logger }
 
 func (l errorLog) Printf(format string, v ...any) {
-	l.log.Error("smtp library", "msg", clip(fmt.Sprintf(format, v...)))
+	text := fmt.Sprintf(format, v...)
+	if strings.HasPrefix(format, "panic") { // go-smtp has no other way to report that it has recovered
+		cause, stack, _ := strings.Cut(text, "\n")
+		l.log.Error("panic", "panic", clip(cause), "stack", stack)
+		return
+	}
+	l.log.Error("smtp library", "msg", clip(text))
 }
 
 func (l errorLog) Println(v ...any) {

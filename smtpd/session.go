@@ -53,6 +53,7 @@ func (s *session) Logout() error { return nil }
 // refuse returns the 4xx or 5xx reply for an error, and logs details that the client does not see.
 func (s *session) refuse(st stage, err error) *smtp.SMTPError {
 	s.logError(err)
+	s.c.countDeferral(st, err)
 	return replyTo(st, s.c.kind, err)
 }
 

@@ -237,12 +237,16 @@ func (s *session) transfer(f framing) ([]error, error) {
 		return nil, dataErr
 	case err != nil:
 		s.logError(err)
+		s.c.countDeferral(atData, err)
 		return nil, err
 	case len(receipt.Outcomes) != len(s.tx.rcpts.List):
 		s.c.srv.svc.Delivery.ReplyLost(receipt)
 		err = fmt.Errorf("%d outcomes for %d recipients", len(receipt.Outcomes), len(s.tx.rcpts.List))
 		s.logError(err)
 		return nil, err
+	}
+	for _, outcome := range receipt.Outcomes {
+		s.c.countDeferral(atData, outcome)
 	}
 	s.c.errors, s.c.nonMailCommands = 0, 0
 	s.c.srv.cfg.Metrics.Octets.WithLabelValues(s.c.kind.String()).Add(float64(b.size))
@@ -317,6 +321,7 @@ func (s *session) admit() *smtp.SMTPError {
 		return nil
 	}
 	c.deferred = s.tx
+	c.countDeferral(atData, err)
 	reply := replyTo(atData, c.kind, err)
 	s.logMessage(reply.Code, nil, err)
 	return reply

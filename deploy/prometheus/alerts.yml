@@ -11,6 +11,23 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is down'
           description: 'Start the node. If it does not start, see "The node does not start" in docs/guides/troubleshooting.md.'
+      - alert: CoveyNodeNotReady
+        expr: covey_ready == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} cannot serve clients'
+          description: '/readyz and covey status on that node give the reason.'
+      - alert: CoveyShardUnavailable
+        # A node that is cut off reaches no shard, so its view counts only if all nodes share it.
+        expr: >-
+          max by (job) (covey_shards_unavailable and covey_ready == 1) > 0
+          or min by (job) (covey_shards_unavailable) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} shards have no quorum or are otherwise unavailable'
+          description: 'Their users cannot receive mail or log in; if the directory is among them, nobody can. Start the nodes that are down, check the network between the nodes, and run covey status.'
       - alert: CoveyShardStopped
         expr: covey_replica_stopped_groups > 0
         labels: {severity: critical}
@@ -78,18 +95,78 @@ groups:
           summary: 'Mail for local users has waited for over 10 minutes on {{ $labels.instance }}'
           description: 'A shard is unavailable. covey queue list shows which.'
       - alert: CoveyIncomingMailDeferred
-        expr: sum by (job, instance) (rate(covey_smtp_messages_total{result="4"}[5m])) > 0
+        # The last term is for a quiet server, where deferrals are more than five minutes apart.
+        expr: >-
+          sum by (job, instance) (rate(covey_smtp_deferred_total{cause="server"}[5m])) > 0
+          or sum by (job, instance) (rate(covey_smtp_messages_total{result="4"}[5m])) > 0
+          or (sum by (job, instance) (increase(covey_smtp_deferred_total{cause="server"}[1h])) > 2.5
+          unless sum by (job, instance) (increase(covey_smtp_messages_total{result="2"}[1h])) > 0)
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} is deferring messages'
-          description: 'Check the err field of the transaction lines in the log.'
+          description: 'Check the err field of the "transaction", "sender refused" and "recipient refused" lines in the log.'
+      - alert: CoveyMailboxDeferring
+        expr: sum by (job) (increase(covey_smtp_deferred_total{cause="mailbox"}[2h])) > 0
+        for: 3h
+        labels: {severity: warning}
+        annotations:
+          summary: 'Mail for a full or migrating mailbox has been deferred for hours'
+          description: 'The "recipient refused" lines in the log name the account. Raise its quota, or finish its migration.'
+      - alert: CoveyConnectionsRefused
+        expr: >-
+          sum by (job, instance, listener) (rate(covey_connections_refused_total{reason=~"total|memory|proxy"}[10m])) > 0
+          or sum by (job, instance, listener) (rate(covey_accept_errors_total[10m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} is refusing {{ $labels.listener }} connections'
+          description: 'The log names the cause: [limits] connections, memory, open files or a missing PROXY header.'
+      - alert: CoveyMTALookupsFailing
+        expr: sum by (job, instance) (rate(covey_mta_lookups_total{outcome="later"}[10m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} cannot answer lookups, so your MTA defers mail'
+          description: 'Check covey status, and the SQL or LDAP server if accounts come from one.'
       - alert: CoveyOutboundMailBlocked
         expr: sum by (job) (increase(covey_outbound_attempts_total{outcome="put off"}[1h])) > 20 unless sum by (job) (increase(covey_outbound_attempts_total{outcome="sent"}[1h])) > 0
         labels: {severity: critical}
         annotations:
           summary: 'No outbound mail has been delivered for an hour'
           description: 'Check port 25, DNS and the smarthost. See "Outbound mail is not delivered" in docs/guides/sending.md.'
+      - alert: CoveyOutboundMailStalled
+        expr: >-
+          sum by (job) (covey_outbound_pending) > 0
+          and sum by (job) (increase(covey_outbound_remote_sent_total[5m])) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} recipients are waiting, and no outbound mail has been delivered for 30 minutes'
+          description: 'covey queue list shows the last errors. Check port 25, DNS and the smarthost.'
+      - alert: CoveyOutboundMailBouncing
+        expr: >-
+          sum by (job) (increase(covey_outbound_attempts_total{outcome="refused"}[1h])) > 5
+          and sum by (job) (increase(covey_outbound_remote_sent_total[1h])) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Outbound mail is bouncing, and none has been delivered for an hour'
+          description: 'The log has the replies. See "Outbound mail is not delivered" in docs/guides/sending.md.'
+      - alert: CoveyOutboundOnHold
+        expr: max by (job) (covey_outbound_cluster_hold) == 1
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: 'All outbound mail is on hold'
+          description: 'covey status gives the reason. Review covey queue list, then run covey queue release --all.'
+      - alert: CoveyMessagesHeld
+        expr: sum by (job) (covey_outbound_held) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Outbound mail for {{ $value }} recipients is held'
+          description: 'A restore, a rejoin, an account hold or an operator has held it. Review covey queue list, then release or remove it.'
       - alert: CoveyOutboundQueueGrowing
         expr: sum by (job) (covey_outbound_queued) > 1000
         for: 15m
@@ -109,6 +186,12 @@ groups:
         annotations:
           summary: 'The outbound mail of {{ $value }} accounts is on hold'
           description: 'They may be compromised. Run covey sending held, and see docs/guides/sending-limits.md.'
+      - alert: CoveySpamScansFailing
+        expr: increase(covey_inbound_rspamd_failures_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'rspamd is failing on {{ $labels.instance }}'
+          description: 'Mail is deferred, or accepted unscanned with rspamd_down = "pass". Check rspamd.'
       - alert: CoveyVirusScansFailing
         expr: increase(covey_inbound_clamd_scans_total{result="failed"}[15m]) > 0
         labels: {severity: critical}
@@ -136,14 +219,14 @@ groups:
           summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space'
           description: 'Enlarge the file system, or free space on it.'
       - alert: CoveyDiskAlmostFull
-        expr: covey_disk_free_bytes < 2 * covey_disk_reserve_bytes
+        expr: covey_disk_free_bytes < 2 * covey_disk_reserve_bytes or covey_disk_full == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: 'The disk of {{ $labels.instance }} is almost full'
           description: 'See "The disk is full" in docs/guides/troubleshooting.md.'
       - alert: CoveyDeletedMailPurgedEarly
-        expr: time() - max by (job) (covey_early_purge_timestamp_seconds) < 24 * 3600
+        expr: time() - max by (job) (covey_early_purge_timestamp_seconds > 0) < 24 * 3600
         labels: {severity: warning}
         annotations:
           summary: 'Deleted mail was purged before the end of its grace period, because disks were full'
@@ -156,7 +239,7 @@ groups:
           summary: 'The disk of {{ $labels.instance }} is slow'
           description: 'Every write waits for the disk. See "The disk fails" in docs/guides/troubleshooting.md.'
       - alert: CoveyCheckpointsFailing
-        expr: rate(covey_replica_checkpoints_total{outcome!="done"}[10m]) > 0
+        expr: rate(covey_replica_checkpoints_total{outcome="failed"}[10m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -196,7 +279,11 @@ groups:
           summary: '{{ $labels.instance }} has repaired a corrupt message'
           description: 'Check the health of its disk.'
       - alert: CoveyBackupTooOld
-        expr: time() - max by (job) (covey_backup_last_success_timestamp_seconds) > 26 * 3600
+        # A new cluster has the same time for its first backup.
+        expr: >-
+          time() - max by (job) (covey_backup_last_success_timestamp_seconds > 0) > 26 * 3600
+          or (max by (job) (covey_backup_last_success_timestamp_seconds) == 0
+          and max by (job) (covey_backup_last_success_timestamp_seconds offset 26h))
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -229,6 +316,13 @@ groups:
         annotations:
           summary: 'The certificate for {{ $labels.name }} expires within a week'
           description: 'Fix the renewal, or replace your own certificate.'
+      - alert: CoveyLoginsUnavailable
+        expr: sum by (job, instance) (rate(covey_logon_tries_total{outcome="unavailable"}[10m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Logins get temporary errors on {{ $labels.instance }}'
+          description: 'Those users cannot read or send mail. covey status shows migrating accounts, and problems with the SQL or LDAP server.'
       - alert: CoveyPasswordGuessing
         expr: sum by (job) (rate(covey_logon_tries_total{outcome="limited"}[5m])) > 1
         for: 5m
@@ -237,7 +331,11 @@ groups:
           summary: 'Many logins are being rate-limited'
           description: 'The log shows the accounts and client addresses.'
       - alert: CoveyPanic
-        expr: increase(covey_pop3_panics_total[1h]) > 0 or increase(covey_managesieve_panics_total[1h]) > 0
+        expr: >-
+          increase(covey_panics_total[1h]) > 0
+          or increase(covey_peer_handler_panics_total[1h]) > 0
+          or increase(covey_pop3_panics_total[1h]) > 0
+          or increase(covey_managesieve_panics_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'A bug closed a connection on {{ $labels.instance }}'

@@ -30,3 +30,12 @@ func NewMetrics() *Metrics {
 func (m *Metrics) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{m.Accepted, m.Refused, m.Expired, m.AcceptErrors, m.Open}
 }
+
+// addListener starts a listener's error counters at 0, because alerts cannot see the increase that
+// creates a series.
+func (m *Metrics) addListener(name string) {
+	m.AcceptErrors.WithLabelValues(name)
+	for _, reason := range []string{byTotal, byAddress, byMemory, byProxy} {
+		m.Refused.WithLabelValues(name, reason)
+	}
+}

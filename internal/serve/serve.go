@@ -114,6 +114,7 @@ type Listener struct {
 // Wrap returns a Listener that accepts connections from l and takes ownership of it.
 func Wrap(l net.Listener, cfg Config) *Listener {
 	cfg = cfg.withDefaults(l)
+	cfg.Metrics.addListener(cfg.Name)
 	return &Listener{
 		inner: l,
 		cfg:   cfg,

@@ -1,0 +1,52 @@
+package outbound
+
+import "github.com/covey-mail/covey/storage"
+
+// countBatch is the approximate number of recipients that a poll reads for the metrics, in all shards.
+const countBatch = 500
+
+// queueCounts divides queued recipients by what they wait for. Scheduled mail is in neither count.
+type queueCounts struct {
+	held    int // wait for the operator
+	pending int // wait for a successful attempt
+}
+
+// A queueScan counts a shard's queued recipients. The shard stores no such totals, so the scan reads
+// one batch per poll, which costs the same however long the queue is.
+type queueScan struct {
+	after             uint64 // the last message counted in current
+	current, previous queueCounts
+}
+
+// advance reads the next batch and returns the best counts known.
+func (s *queueScan) advance(cfg *Config, shard storage.OutgoingReader, limit int) queueCounts {
+	list, err := shard.OutgoingAfter(s.after, limit)
+	if err != nil { // the sending pass logs errors of the shard
+		return s.previous
+	}
+	for i := range list {
+		s.current.add(cfg, &list[i])
+		s.after = list[i].Number
+	}
+	if countRecipients(list) < limit {
+		*s = queueScan{previous: s.current}
+	}
+	// An unfinished scan counts too, because the queue may grow faster than it is read.
+	return queueCounts{
+		held:    max(s.previous.held, s.current.held),
+		pending: max(s.previous.pending, s.current.pending),
+	}
+}
+
+func (c *queueCounts) add(cfg *Config, m *storage.OutgoingMessage) {
+	scheduled := m.NotBefore.After(cfg.Now())
+	for _, r := range m.Recipients {
+		switch {
+		case r.State != storage.Waiting && r.State != storage.Trying:
+		case r.Held:
+			c.held++
+		case !scheduled && !cfg.holds(r.Domain):
+			c.pending++
+		}
+	}
+}

@@ -128,7 +128,7 @@ func keepOwner(io stdio, data string) {
 
 func printRecoverPlan(io stdio, plan admin.RecoverPlan) error {
 	fmt.Fprintf(io.out, "Surviving nodes: %s\n\n", strings.Join(plan.Survivors, ", "))
-	fmt.Fprintln(io.out, "These nodes did not respond, and can never rejoin. If one still has its data, start it before you continue:")
+	fmt.Fprintln(io.out, "These nodes did not respond, and will be excluded. If one still has its data, start it before you continue:")
 	for _, n := range plan.Excluded {
 		fmt.Fprintf(io.out, "  %s at %s\n", n.Node, orDash(oneLine(n.Address)))
 	}

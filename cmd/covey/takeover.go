@@ -24,7 +24,7 @@ func afterTakeover(t *admin.TakeoverPlan) string {
 	oldNodes := "The old nodes cannot rejoin with their data. If mail is missing, covey export on one of them can still read it.\n" +
 		"     Then empty their data directories, and join them as new nodes."
 	if t.CanRejoin {
-		oldNodes = "If the old main node still has its data, run covey cluster rejoin on it. Otherwise join a new, empty node."
+		oldNodes = "Run covey cluster rejoin on each old node that still has its data. Replace the others with new, empty nodes."
 	}
 	return `Next:
   1. Send clients and incoming mail to this node, and check covey status.

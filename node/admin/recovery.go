@@ -42,7 +42,7 @@ type RecoverPlan struct {
 	Started   bool           `json:"started"`
 	Cluster   string         `json:"cluster,omitempty"` // the new cluster ID, once started
 	Survivors []string       `json:"survivors"`
-	Excluded  []ExcludedNode `json:"excluded"` // the nodes that can never rejoin
+	Excluded  []ExcludedNode `json:"excluded"` // the nodes that leave the cluster
 	Shards    []RecoverShard `json:"shards"`
 
 	Takeover *TakeoverPlan `json:"takeover,omitempty"` // for RecoverRequest.Takeover

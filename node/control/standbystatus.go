@@ -59,7 +59,7 @@ func describeStandby(id covey.NodeID, shards []admin.Shard, pair pairView) *admi
 		}
 		r := sh.Replicas[i]
 		sb.Lag, sb.Silent = sb.Lag+r.Lag, sb.Silent || r.Silent
-		if r.Copying || r.Stopped || neverReplicated(sh, r) {
+		if r.Copying || r.Stopped || slices.Contains(sh.Differ, r.Node) || neverReplicated(sh, r) {
 			sb.Incomplete++
 		}
 		if r.Behind != nil && (sb.BehindSince.IsZero() || r.Behind.Before(sb.BehindSince)) {
@@ -100,7 +100,7 @@ func (v pairView) describe(sb *admin.Standby) {
 		}
 	case v.Switching:
 		sb.State = admin.StandbySwitching
-	case v.report.InSync && sb.Incomplete > 0: // a replica has stopped
+	case v.report.InSync && sb.Incomplete > 0: // a replica has stopped, or differs
 		sb.State = admin.StandbyBehind
 	default:
 		sb.State, sb.Alone, sb.BehindSince = reported, v.report.Alone, v.report.Since
@@ -122,6 +122,12 @@ func (s *Server) addStandbyStatus(status *admin.Status, pair pairView) {
 			continue
 		}
 		status.Peers[i].Standby = describeStandby(id, status.Shards, pair)
+		if sb := status.Peers[i].Standby; p.State == "refused" && sb.State == admin.StandbyInSync {
+			sb.State = admin.StandbyBehind // it no longer has what it confirmed
+		}
+		if s.inConflict(id) || s.inConflict(pair.Main) {
+			continue
+		}
 		if f, found := explainStandby(status.Peers[i], main, time.Now()); found {
 			status.Warnings, status.Problems = append(status.Warnings, f), append(status.Problems, f.Line())
 		}

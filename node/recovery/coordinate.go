@@ -163,8 +163,10 @@ func (a *Agent) callAll(ctx context.Context, nodes map[covey.NodeID]string, req 
 			reply, from, err := a.cfg.Call(callCtx, addr, b)
 			mu.Lock()
 			defer mu.Unlock()
+			claimed := peer.ClaimedNode(err)
 			switch {
-			case errors.Is(err, peer.ErrOtherSecret) && peer.ClaimedNode(err) == node:
+			case claimed != 0 && claimed != node: // an emptied machine has created its own cluster and secret
+			case errors.Is(err, peer.ErrOtherSecret):
 				errs = append(errs, covey.Errorf(covey.Denied, "a node at %s, the address of node %s, uses a different cluster secret: check which secret file this node uses, or stop that node", addr, node))
 			case from.Node != node: // it is down, and another node may have its address
 			case a.cfg.Directory.FormerCluster(from.Cluster): // its disk is from before an earlier recovery

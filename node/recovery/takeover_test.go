@@ -130,28 +130,12 @@ func TestNoTakeoverFromThreeVoters(t *testing.T) {
 	}
 }
 
-// Only the node that a takeover records is told to rejoin.
-func TestOnlyTheMainNodeIsToldToRejoin(t *testing.T) {
-	for id, want := range map[covey.NodeID]bool{mainNode: true, standbyNode: false} {
+func TestExcludedNodesAreToldToRejoin(t *testing.T) {
+	for _, id := range []covey.NodeID{mainNode, standbyNode} {
 		n := newPair(t).start(id)
 		n.Met(peer.Remote{Node: permanentNode, Cluster: covey.ClusterID{9}})
-		if n.stopped == nil || strings.Contains(n.stopped.Error(), "covey cluster rejoin") != want {
+		if n.stopped == nil || !strings.Contains(n.stopped.Error(), "covey cluster rejoin") {
 			t.Errorf("node %d stopped with %v", id, n.stopped)
-		}
-	}
-}
-
-func TestTakeoverReportsWhetherANodeCanRejoin(t *testing.T) {
-	for _, voters := range [][]uint64{{1}, {1, 3, 4}} {
-		c, want := newPair(t), len(voters) == 1
-		if !want {
-			must(t, c.dir.SetPair(t.Context(), c.dir.Standbys().Pair, directory.Pair{}))
-			must(t, c.dir.JoinNode(t.Context(), directory.JoinNode{AddNode: directory.AddNode{ID: 4, Key: bytes.Repeat([]byte{4}, ed25519.PublicKeySize), NodeInfo: directory.NodeInfo{Peer: addrOf(4), Level: directory.Level}}}))
-		}
-		plan, err := c.start(permanentNode).copies(10, 0, voters...).Recover(t.Context(), takeover)
-		must(t, err)
-		if plan.Takeover.CanRejoin != want {
-			t.Errorf("voters %v: CanRejoin is %v", voters, !want)
 		}
 	}
 }

@@ -54,7 +54,8 @@ type Checker struct {
 	saving  sync.Mutex // serializes writes of the record; taken before mu
 	unsaved bool       // the last write has failed; guarded by saving
 
-	ownAddrs sync.Map // the set of addresses at which this node has reached itself
+	unrelayed atomic.Bool // a node has stopped since the last call to relay
+	ownAddrs  sync.Map    // the set of addresses at which this node has reached itself
 
 	mu     sync.Mutex // guards the following
 	record *Record

@@ -140,7 +140,7 @@ func judge(a, b side) (v verdict) {
 	differs := slices.Concat(a.Differs, b.Differs)
 	v.conflict = a.Lost || b.Lost || len(differs) > 0
 	if a.accepting && b.accepting {
-		v.conflict = a.Forked || b.Forked
+		v.conflict = v.conflict && (a.Forked || b.Forked)
 	}
 	if !v.conflict {
 		return v

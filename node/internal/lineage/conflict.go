@@ -18,6 +18,7 @@ const (
 	Older       Kind = "older"       // its disk was rolled back
 	Newer       Kind = "newer"       // this node's disk was
 	Diverged    Kind = "diverged"    // one of the two was
+	Downgraded  Kind = "downgraded"  // it has gone back to a version that cannot compare histories
 	Predecessor Kind = "predecessor" // this cluster has excluded it
 	Successor   Kind = "successor"   // it has taken over, but may not stop this node
 	Sibling     Kind = "sibling"     // both clusters have taken over from the same one
@@ -47,10 +48,19 @@ type Conflict struct {
 }
 
 // aboutDisk reports whether the conflict is caused by a rollback rather than by another cluster.
-func (c Conflict) aboutDisk() bool { return c.Kind == Older || c.Kind == Newer || c.Kind == Diverged }
+func (c Conflict) aboutDisk() bool {
+	return c.Kind == Older || c.Kind == Newer || c.Kind == Diverged || c.Kind == Downgraded
+}
 
-// report records a conflict that has just been observed.
+// report records a conflict that this node has just observed.
 func (c *Checker) report(conflict Conflict) {
+	c.note(conflict)
+	if conflict.Stopped {
+		c.unrelayed.Store(true)
+	}
+}
+
+func (c *Checker) note(conflict Conflict) {
 	conflict.Member = c.engine.member(conflict.Node)
 	isNew := false
 	c.update(func(r *Record) bool {

@@ -42,6 +42,10 @@ type message struct {
 
 	// Between clusters.
 	Ancestry *ancestry `json:"ancestry,omitempty"`
+
+	// Relayed replaces the rest. It is a conflict with a node that has stopped, so that the other
+	// members cannot see it for themselves.
+	Relayed *Conflict `json:"relayed,omitempty"`
 }
 
 func decode(b []byte) (*message, error) {
@@ -50,6 +54,7 @@ func decode(b []byte) (*message, error) {
 		return nil, covey.Errorf(covey.Invalid, "decode history check: %w", err)
 	}
 	tooLong := len(m.Addr) > maxAddr || len(m.Marks) > maxStarts ||
+		m.Relayed != nil && len(m.Relayed.Addr)+len(m.Relayed.Cluster)+len(m.Relayed.Kind) > 2*maxAddr ||
 		m.Claim != nil && len(m.Claim.Seen) > maxStarts ||
 		m.Ancestry != nil && len(m.Ancestry.Former) > maxFormer
 	if tooLong || m.Finding != nil && m.Claim == nil {
@@ -129,6 +134,9 @@ func (c *Checker) Serve(ctx context.Context, from peer.Remote, request []byte) (
 	from.Cluster = theirs.Cluster
 	if from.Cluster != c.cfg.Net.Cluster() {
 		return c.serveOtherCluster(ctx, from, theirs)
+	}
+	if theirs.Relayed != nil && !c.engine.removed(from.Node) {
+		c.note(*theirs.Relayed)
 	}
 	if theirs.To != c.self || theirs.Claim == nil {
 		return json.Marshal(c.compose(0))
@@ -252,14 +260,15 @@ func isOlderVersion(err error) bool {
 // metOlderVersion handles a member that cannot compare histories, so that stamps are the only evidence.
 func (c *Checker) metOlderVersion(from peer.Remote, addr string, own *claim, reply error) error {
 	conflict := Conflict{Node: from.Node, Addr: addr, Cluster: from.Cluster.String()}
-	outdated := c.requiresCheck() && c.engine.member(from.Node)
 	switch {
 	case strings.Contains(reply.Error(), staleStampText):
 		conflict.Kind = Newer
 		conflict.Outsider = c.self
-	case outdated, !c.cfg.Accepting && !from.Stamp.Follows(own.Stamp):
+	case !c.cfg.Accepting && !from.Stamp.Follows(own.Stamp):
 		conflict.Kind = Older
 		conflict.Outsider = from.Node
+	case c.requiresCheck() && c.engine.member(from.Node):
+		conflict.Kind = Downgraded
 	default:
 		c.pass(from.Node, nil)
 		return nil

@@ -30,6 +30,8 @@ func (c Conflict) describe(name string) string {
 		return fmt.Sprintf("the disk of node %s was rolled back: it %s", name, staleStampText)
 	case Newer:
 		return fmt.Sprintf("the disk of this node was rolled back: it %s, according to node %s", staleStampText, name)
+	case Downgraded:
+		return fmt.Sprintf("node %s runs a version from before the last upgrade of the cluster, and its disk may have been rolled back too", name)
 	case Predecessor:
 		if c.Stopped {
 			return fmt.Sprintf("node %s at %s, which a takeover or recovery has excluded, was running and has stopped; it may have mail that this cluster lacks", name, c.Addr)
@@ -49,6 +51,8 @@ func (c *Checker) advise(conflict Conflict, name string) string {
 	const joinEmpty = "start it with an empty data directory and [cluster] join"
 	pair := c.engine.Directory.Standbys().Pair
 	switch {
+	case conflict.Kind == Downgraded:
+		return "upgrade it again, and check `covey status`"
 	case conflict.Kind == Predecessor && conflict.Stopped:
 		return "run `covey cluster rejoin` on it"
 	case conflict.Kind == Predecessor:
@@ -66,6 +70,7 @@ func (c *Checker) advise(conflict Conflict, name string) string {
 	case conflict.Outsider == 0:
 		return "start all other nodes, and run `covey cluster rejoin` on the node that remains outside the majority"
 	}
+	name = "node " + name
 	if conflict.Outsider == c.self {
 		name = "this node"
 	}

@@ -23,7 +23,27 @@ const (
 func (c *Checker) Watch(ctx context.Context) {
 	for range ctxtime.Every(ctx, watchInterval) {
 		c.CheckAll(ctx)
+		c.relay(ctx)
 		c.prune()
+	}
+}
+
+// relay tells the other members about the nodes that have stopped after meeting this one.
+func (c *Checker) relay(ctx context.Context) {
+	if !c.unrelayed.Swap(false) {
+		return
+	}
+	var calls sync.WaitGroup
+	for _, conflict := range c.Conflicts() {
+		m := c.compose(0)
+		m.Relayed = &conflict
+		for _, member := range c.engine.Directory.Nodes() {
+			addr, _ := c.cfg.Addr(member.ID)
+			if conflict.Stopped && member.ID != conflict.Node && c.cfg.Net.Reaches(member.ID) {
+				calls.Go(func() { _, _, _ = c.call(ctx, addr, m) }) // this node reports it in any case
+			}
+		}
+		calls.Wait()
 	}
 }
 

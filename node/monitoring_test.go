@@ -168,7 +168,6 @@ func TestAlertSeriesStartAtZero(t *testing.T) {
 		"covey_standby_in_sync", "covey_standby_lag_seconds", // a gauge for each standby
 		"covey_certificate_expiry_timestamp_seconds", // a gauge for each certificate
 		"covey_disk_until_full_seconds",              // 0 would mean that the disk is full
-		"covey_replica_checkpoints_total",            // its rule needs repeated failures
 	}
 	rules, err := os.ReadFile("../deploy/prometheus/alerts.yml")
 	if err != nil {

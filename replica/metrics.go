@@ -50,7 +50,7 @@ func NewMetrics() *Metrics {
 			Namespace: o.Namespace, Subsystem: o.Subsystem, Name: o.Name, Help: o.Help, Buckets: buckets,
 		})
 	}
-	return &Metrics{
+	m := &Metrics{
 		proposals: counter("proposals_total", "Commands proposed to Raft by this node."),
 		rejections: prometheus.NewCounterVec(prometheus.CounterOpts(
 			name("refusals_total", "Rejected proposals and reads, by reason.")), []string{"reason"}),
@@ -74,6 +74,8 @@ func NewMetrics() *Metrics {
 			name("copy_bytes_total", "Snapshot bytes sent and received.")), []string{"direction"}),
 		stopped: gauge("stopped_groups", "Groups that have stopped on this node because of an error."),
 	}
+	m.checkpoints.WithLabelValues("failed") // alerts cannot see the increase that creates a series
+	return m
 }
 
 // Collectors returns the collectors to register.

@@ -68,6 +68,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot reach the main node'
           description: 'Start the main node. If it is lost, see "When the main node fails" in docs/guides/two-servers.md.'
+      - alert: CoveyHistoryConflict
+        expr: covey_history_conflicts > 0
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has found a rolled-back disk or a split cluster'
+          description: 'Do not empty any data directory. covey status on that node names the next command.'
       - alert: CoveySwitchStuck
         expr: max by (job) (covey_pair_switching) == 1
         for: 5m

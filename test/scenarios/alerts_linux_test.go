@@ -39,6 +39,7 @@ func TestAlerts(t *testing.T) {
 		"nodes":       alertsOfDeadNodes,
 		"standby":     alertsOfDeadStandby,
 		"main":        alertsOfDeadMain,
+		"history":     alertsOfSecondCluster,
 		"lost":        alertsOfLostShard,
 		"disk":        alertsOfFullDisk,
 		"connections": alertsOfConnectionLimit,
@@ -163,6 +164,23 @@ func alertsOfDeadMain(t *testing.T) {
 	r := record(t, nodes...)
 	nodes[0].Kill()
 	r.expect(2*time.Minute, "NodeDown", "MainNodeUnreachable", "ShardUnavailable", "NodeNotReady")
+}
+
+// The standby's machine comes back with an empty disk and without a join address.
+func alertsOfSecondCluster(t *testing.T) {
+	nodes := healthyCluster(t, 2)
+	r := record(t, nodes[0])
+	var status admin.Status
+	if err := json.Unmarshal([]byte(operate(t, nodes[0], "status", "--json")), &status); err != nil {
+		t.Fatal(err)
+	}
+	nodes[1].Kill()
+	for _, peer := range status.Peers {
+		if !peer.Main {
+			node(t, "COVEY_LISTEN_PEER="+peer.Address)
+		}
+	}
+	r.expect(time.Minute, "HistoryConflict")
 }
 
 // The directory keeps its quorum, so the other nodes stay ready.

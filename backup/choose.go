@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 )
 
 // A Choice selects a run in a repository that may hold the runs of several clusters.
@@ -23,12 +22,12 @@ type Choice struct {
 type series struct {
 	cluster   string
 	runs      []*manifest
-	ancestors []directory.Ancestor
+	ancestors lineage
 }
 
 // ChooseRun is like OpenRun, but does not mistake a rehearsal for the cluster that it was restored
-// from. It returns covey.Conflict if the latest run's cluster was in use at the same time as another
-// that may be the real one. The caller must then set c.Cluster.
+// from, or a replaced cluster for its successor. It returns covey.Conflict if the latest run's cluster
+// was in use at the same time as another that may be the real one. The caller must then set c.Cluster.
 func (r *Repository) ChooseRun(ctx context.Context, c Choice) (*Reader, error) {
 	runs, err := r.manifests(ctx, runsPrefix)
 	if err != nil {
@@ -42,6 +41,9 @@ func (r *Repository) ChooseRun(ctx context.Context, c Choice) (*Reader, error) {
 	if len(wanted) == 0 {
 		reader, err := r.OpenRun(ctx, c.At)
 		if err != nil {
+			return nil, err
+		}
+		if err := checkSuccessors(all, reader.m, c.At); err != nil {
 			return nil, err
 		}
 		return reader, checkRivals(all, reader.m)
@@ -74,13 +76,18 @@ func splitByCluster(runs []*manifest) (all []*series) {
 		}
 		s := byID[m.Cluster]
 		if s == nil {
-			s = &series{cluster: m.Cluster.String()}
-			if head, err := m.dumpHead(); err == nil {
-				s.ancestors = head.Ancestors
-			}
+			s = &series{cluster: m.Cluster.String(), ancestors: m.lineage()}
 			byID[m.Cluster], all = s, append(all, s)
 		}
 		s.runs = append(s.runs, m)
+	}
+	// The first run has the most exact times, but may be from before an upgrade.
+	for _, s := range all {
+		for _, a := range s.runs[len(s.runs)-1].lineage() {
+			if i := s.ancestors.index(a.Cluster); i >= 0 && a.Recovered != nil {
+				s.ancestors[i].Recovered = a.Recovered
+			}
+		}
 	}
 	return all
 }
@@ -107,12 +114,27 @@ func (c Choice) wanted(all []*series) (list []*series, err error) {
 	return list, nil
 }
 
-func (s *series) ancestor(cluster string) int {
-	return slices.IndexFunc(s.ancestors, func(a directory.Ancestor) bool { return a.Cluster == cluster })
+// checkSuccessors fails if a cluster that replaced the chosen run's cluster, or may have, has a run
+// at or before the given time. That run is not used instead, because it is older, and the operator
+// may have abandoned the takeover.
+func checkSuccessors(all []*series, chosen *manifest, at time.Time) error {
+	own := chosen.Cluster.String()
+	for _, other := range slices.Backward(all) { // to name the last of several successors
+		how := other.ancestors.descent(own)
+		if how == unrelated || how == byRestore || !startedBy(other.runs[0].Started, at) {
+			continue
+		}
+		verb := "was"
+		if how == unrecorded {
+			verb = "may have been"
+		}
+		return covey.Errorf(covey.Conflict, "run %s is from cluster %.8s, which %s replaced in a takeover or recovery, and lacks the new mail of cluster %.8s; choose one with --cluster %.8[4]s or --cluster %.8[2]s",
+			chosen.ID, own, verb, other.cluster)
+	}
+	return nil
 }
 
-// checkRivals fails if another cluster made a run while the chosen run's cluster existed. Clusters
-// that were restored from the chosen one do not count: it has outlived them, so they were rehearsals.
+// checkRivals fails if another cluster made a run while the chosen run's cluster existed.
 func checkRivals(all []*series, chosen *manifest) error {
 	i := slices.IndexFunc(all, func(s *series) bool { return s.cluster == chosen.Cluster.String() })
 	if i < 0 { // the run was completed after the listing
@@ -120,19 +142,39 @@ func checkRivals(all []*series, chosen *manifest) error {
 	}
 	own := all[i]
 	for _, other := range all {
-		if other == own || other.ancestor(own.cluster) >= 0 {
+		// checkSuccessors has dealt with the descendants.
+		if other == own || other.ancestors.index(own.cluster) >= 0 || own.supersedes(other) {
 			continue
 		}
 		since := own.runs[0].Started
 		if len(own.ancestors) > 0 {
-			if left := own.ancestors[max(own.ancestor(other.cluster), 0)].Left; left.Before(since) {
+			if left := own.ancestors[max(own.ancestors.index(other.cluster), 0)].Left; left.Before(since) {
 				since = left
 			}
 		}
-		if last := other.runs[len(other.runs)-1]; last.Started.After(since) {
-			return covey.Errorf(covey.Conflict, "run %s is from cluster %.8s, which may be a rehearsal, because cluster %.8s was still making backups (run %s); choose one with --cluster %.8[3]s or --cluster %.8[2]s",
-				chosen.ID, own.cluster, other.cluster, last.ID)
+		last := other.runs[len(other.runs)-1]
+		if !last.Started.After(since) {
+			continue
 		}
+		doubt := "may be a rehearsal"
+		if n := len(own.ancestors); n > 0 && len(own.ancestors.predecessors()) == n {
+			doubt = "may not be the one in use"
+		} else if own.ancestors.descent(other.cluster) == unrecorded {
+			doubt = "may be a rehearsal or the result of a takeover"
+		}
+		return covey.Errorf(covey.Conflict, "run %s is from cluster %.8s, which %s, because cluster %.8s was still making backups (run %s); choose one with --cluster %.8[4]s or --cluster %.8[2]s",
+			chosen.ID, own.cluster, doubt, other.cluster, last.ID)
 	}
 	return nil
+}
+
+// supersedes reports whether the other cluster is an ancestor that was replaced, or was restored from
+// a predecessor. Such a restore was a rehearsal if this cluster has outlived it.
+func (s *series) supersedes(other *series) bool {
+	for _, a := range s.ancestors.predecessors() {
+		if other.ancestors.descent(a.Cluster) == byRestore {
+			return true
+		}
+	}
+	return s.ancestors.descent(other.cluster) == byRecovery
 }

@@ -23,7 +23,7 @@ func TestChooseRun(t *testing.T) {
 		}
 	}
 	first := run(production)
-	parent := directory.Ancestor{Cluster: production.String(), Left: f.advance(time.Hour)}
+	parent := directory.Ancestor{Cluster: production.String(), Left: f.advance(time.Hour), Recovered: new(false)}
 	second := run(restored, parent)
 	expect(Choice{}, second) // as after a disaster
 	expect(Choice{Prefer: []string{production.String()}}, first)

@@ -37,6 +37,7 @@ type RunResult struct {
 	Lost     []Lost // the first of the Info.Unreadable messages
 	Damaged  int    // packs and runs that were newly found missing or truncated; this run does not need them
 	Warnings []string
+	Split    *Split // nil unless both sides of a takeover or recovery are making runs
 }
 
 // A Lost message is not in the backup, because no replica has an intact copy. The next run tries
@@ -360,6 +361,7 @@ func (b *run) finish(ctx context.Context) error {
 			"the backup is complete, but shard %d could not record it, so the next run will store its new mail again: %v", i+1, b.shards[i].markErr))
 	}
 	b.nameLost(ctx)
+	b.result.Split = b.findSplit(ctx)
 	return nil
 }
 

@@ -19,6 +19,10 @@ const maxRestoredAncestors = 32
 type Ancestor struct {
 	Cluster string    `json:"cluster"`
 	Left    time.Time `json:"left"` // when that happened; for a recovery, the start of the current era
+
+	// Recovered is true if a takeover or a recovery replaced the ancestor, and false if one of its
+	// backups was restored, which may have been a rehearsal. Earlier versions leave it nil.
+	Recovered *bool `json:"recovered,omitempty"`
 }
 
 // Ancestors returns the cluster's ancestors, latest first.
@@ -27,7 +31,7 @@ func (s *Service) Ancestors() []Ancestor { return ancestors(s.Text) }
 func ancestors(text func(name string) string) (list []Ancestor) {
 	millis, _ := strconv.ParseInt(text(eraSinceText), 10, 64) // every recovery sets it
 	for _, id := range slices.Backward(strings.Fields(text(formerText))) {
-		list = append(list, Ancestor{id, time.UnixMilli(millis).UTC()})
+		list = append(list, Ancestor{Cluster: id, Left: time.UnixMilli(millis).UTC(), Recovered: new(true)})
 	}
 	var restored []Ancestor
 	_ = json.Unmarshal([]byte(text(restoredText)), &restored) // empty unless the cluster was restored
@@ -36,7 +40,8 @@ func ancestors(text func(name string) string) (list []Ancestor) {
 
 // SetRestoredFrom records that the cluster is being restored from the dump with the given head.
 func (s *Service) SetRestoredFrom(ctx context.Context, head *DumpHead) error {
-	list := append([]Ancestor{{head.Cluster, s.now().UTC()}}, head.Ancestors...)
+	parent := Ancestor{Cluster: head.Cluster, Left: s.now().UTC(), Recovered: new(false)}
+	list := append([]Ancestor{parent}, head.Ancestors...)
 	text, err := json.Marshal(list[:min(len(list), maxRestoredAncestors)])
 	if err != nil {
 		return err

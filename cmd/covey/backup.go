@@ -93,6 +93,9 @@ func (c *backupRunCmd) Run(ctx context.Context, io stdio) error {
 	info := result.Info
 	outcome := backups.Outcome(d.target.Destination, info)
 	outcome.Repository, outcome.Versioning = d.target.Repository, d.warnVersioning(ctx, io)
+	if outcome.Split = (*admin.BackupSplit)(result.Split); outcome.Split != nil {
+		io.warn("%s", outcome.Split.Advice())
+	}
 	if err := reportBackup(ctx, client, outcome); err != nil {
 		io.warn("the backup is complete, but covey status will not show it: %v", err)
 	}
@@ -199,7 +202,12 @@ func reportBackup(ctx context.Context, client *admin.Client, o admin.BackupOutco
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	_, err := ops.BackupReport.Call(ctx, client, o)
-	if admin.Invalid(err) && (o.Repository != "" || o.Versioning != "") { // a node that still runs an earlier version rejects the fields
+	// A node that still runs an earlier version rejects the fields that it does not know.
+	if admin.Invalid(err) && o.Split != nil {
+		o.Split = nil
+		_, err = ops.BackupReport.Call(ctx, client, o)
+	}
+	if admin.Invalid(err) && (o.Repository != "" || o.Versioning != "") {
 		o.Repository, o.Versioning = "", ""
 		_, err = ops.BackupReport.Call(ctx, client, o)
 	}

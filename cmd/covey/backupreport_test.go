@@ -22,7 +22,7 @@ func TestReportToOlderNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	older := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), `"versioning"`) {
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), `"versioning"`) || strings.Contains(string(body), `"split"`) {
 			w.WriteHeader(http.StatusBadRequest)
 			json.NewEncoder(w).Encode(admin.Error{Kind: core.Invalid, Message: `json: unknown field "versioning"`})
 			return
@@ -33,7 +33,7 @@ func TestReportToOlderNode(t *testing.T) {
 	defer older.Close()
 	client := admin.NewClient(data)
 	defer client.Close()
-	if err := reportBackup(t.Context(), client, admin.BackupOutcome{Run: "1", Versioning: "add a lifecycle rule"}); err != nil {
+	if err := reportBackup(t.Context(), client, admin.BackupOutcome{Run: "1", Versioning: "add a lifecycle rule", Split: &admin.BackupSplit{}}); err != nil {
 		t.Error(err)
 	}
 }

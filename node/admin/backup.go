@@ -76,8 +76,30 @@ type BackupOutcome struct {
 	// Versioning is a warning that the S3 bucket keeps what is deleted from it.
 	Versioning string `json:"versioning,omitempty"`
 
+	// Split is set if the repository had a recent run from the other side of a takeover or recovery.
+	Split *BackupSplit `json:"split,omitempty"`
+
 	// Verification is set only in a BackupReport request, which then reports it instead of a run.
 	Verification *BackupVerification `json:"verification,omitempty"`
+}
+
+// A BackupSplit describes a run of a cluster that this one has replaced, or was replaced by.
+type BackupSplit struct {
+	Cluster   string    `json:"cluster"`
+	Started   time.Time `json:"started"`
+	Successor bool      `json:"successor,omitempty"` // that cluster has replaced this one
+}
+
+// Advice describes the split and how to end it, in one line.
+func (s *BackupSplit) Advice() string {
+	started := s.Started.UTC().Format(time.RFC3339)
+	if s.Successor {
+		return fmt.Sprintf("cluster %.8s has replaced this one in a takeover or recovery, and made a backup at %s: "+
+			"if that cluster is in use, stop this node and run `covey cluster rejoin` here", s.Cluster, started)
+	}
+	// With backquotes, covey status would add this node's --data to a command for the other node.
+	return fmt.Sprintf("cluster %.8s, which this one replaced in a takeover or recovery, was still making backups at %s: "+
+		"unless its node has rejoined since, stop it and run covey cluster rejoin there", s.Cluster, started)
 }
 
 // A BackupVerification is the result of checking a repository.

@@ -38,12 +38,17 @@ type testCluster struct {
 	secrets []peer.Secret
 	dead    covey.NodeID
 	dumpErr error
+	parents []directory.Ancestor
+	joined  time.Time // when the third node joined
 }
 
 func (c *testCluster) Cluster() (covey.ClusterID, uint32) { return c.id, 1 }
 func (c *testCluster) Level() uint32                      { return c.level }
-func (c *testCluster) Nodes() []directory.Node            { return []directory.Node{{ID: 1}, {ID: 2}, {ID: 3}} }
 func (c *testCluster) Confirm(context.Context) error      { return nil }
+
+func (c *testCluster) Nodes() []directory.Node {
+	return []directory.Node{{ID: 1}, {ID: 2}, {ID: 3, Joined: c.joined}}
+}
 
 func (c *testCluster) Text(name string) string {
 	c.mu.Lock()
@@ -88,7 +93,7 @@ func newTestCluster(t *testing.T) *testCluster {
 				if c.dumpErr != nil {
 					return c.dumpErr
 				}
-				return fn(&directory.Dump{Head: &directory.DumpHead{Cluster: c.id.String(), Shards: 1, Version: "1"}})
+				return fn(&directory.Dump{Head: &directory.DumpHead{Cluster: c.id.String(), Shards: 1, Version: "1", Ancestors: c.parents}})
 			},
 		})})
 	}

@@ -136,6 +136,9 @@ func (j *job) run(ctx context.Context) error {
 	if outcome.Versioning = VersioningWarning(ctx, store); outcome.Versioning != "" {
 		s.log.Warn("backup warning", "run", info.ID, "warning", outcome.Versioning)
 	}
+	if outcome.Split = (*admin.BackupSplit)(result.Split); outcome.Split != nil {
+		s.log.Warn("backup warning", "run", info.ID, "warning", outcome.Split.Advice())
+	}
 	outcome.Finished, outcome.Repository = s.cfg.Now(), j.set.Repository
 	j.report(ctx, outcome)
 	if damage := Damage(j.set.Destination, j.set.Repository, result); damage != nil {

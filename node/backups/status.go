@@ -2,10 +2,12 @@ package backups
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -27,6 +29,9 @@ func (s *Service) Status() admin.BackupStatus {
 	}
 	if status.Verification = s.lastVerification(set, status.LastGood); isDamaged(status) {
 		status.Problems = append(status.Problems, status.Verification.Warning().Line())
+	}
+	if good := status.LastGood; good != nil && good.Split != nil && !s.mayHaveRejoined(good.Split) {
+		status.Problems = append(status.Problems, good.Split.Advice())
 	}
 	if set == nil {
 		return status
@@ -54,6 +59,13 @@ func (s *Service) Status() admin.BackupStatus {
 		status.Problems = append(status.Problems, fmt.Sprintf("the last scheduled backup failed on %s: %s", f.Node, f.Error))
 	}
 	return status
+}
+
+// mayHaveRejoined reports whether a node has joined since a replaced cluster's last run. The former
+// main node rejoins under a new ID. If it was another node, a later run reveals the split again.
+func (s *Service) mayHaveRejoined(split *admin.BackupSplit) bool {
+	joinedSince := func(n directory.Node) bool { return n.Joined.After(split.Started) }
+	return !split.Successor && slices.ContainsFunc(s.cfg.Directory.Nodes(), joinedSince)
 }
 
 func isDamaged(b admin.BackupStatus) bool { return b.Verification != nil && b.Verification.Damaged > 0 }

@@ -128,7 +128,7 @@ chaos:
 
 # Needs root and the Git history: creates a cluster with each release in OLD, then
 # upgrades and grows it under load.
-OLD ?= 7a86548 7a12bbb
+OLD ?= 7a86548 7a12bbb b97f8a6
 outgrow:
 	set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; for old in $(OLD); do \
 		echo "upgrading from $$old"; mkdir $$dir/$$old; git archive $$old | tar -x -C $$dir/$$old; \

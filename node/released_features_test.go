@@ -30,6 +30,26 @@ const (
 	erinAddr       = "erin@example.org"
 )
 
+// A release is a sample with a data directory and a backup repository. Each is an upgrade of the one
+// before.
+type release struct {
+	commit string
+	runs   int      // in its repository
+	queued []string // see recipientsOf
+
+	// checkAdded checks what the sample has in addition to the first one, and may change the node.
+	checkAdded func(*testing.T, *Node)
+}
+
+func eachRelease(t *testing.T, test func(*testing.T, release)) {
+	for _, r := range []release{
+		{"7a12bbb", 2, []string{releasedQueued}, func(*testing.T, *Node) {}},
+		{"b97f8a6", 3, []string{releasedQueued, "onhold@elsewhere.test held 0"}, checkReleasedPeople},
+	} {
+		t.Run(r.commit, func(t *testing.T) { test(t, r) })
+	}
+}
+
 // releasedWithin reports whether the sample is younger than d. What expires can be checked only until then.
 func releasedWithin(d time.Duration) bool {
 	return time.Since(time.Date(2026, 12, 27, 0, 0, 0, 0, time.UTC)) < d
@@ -46,9 +66,13 @@ func runReleased(t *testing.T, dir string) *Node {
 // TestReleasedFoldersOpen checks its mail.
 func TestReleasedFeatures(t *testing.T) {
 	t.Parallel()
-	dir := unpack(t, "testdata/released/7a12bbb.tar.gz")
+	eachRelease(t, testReleasedFeatures)
+}
+
+func testReleasedFeatures(t *testing.T, r release) {
+	dir := unpack(t, "testdata/released/"+r.commit+".tar.gz")
 	n := runReleased(t, dir)
-	checkReleasedState(t, n)
+	checkReleasedState(t, n, r.queued...)
 	checkReleasedFeatures(t, n)
 	if releasedWithin(directory.DefaultKeepDeleted) {
 		deleted := call(t, n, ops.DeletedList, admin.DeletedRequest{Name: erinAddr})
@@ -57,17 +81,23 @@ func TestReleasedFeatures(t *testing.T) {
 		}
 	}
 
+	r.checkAdded(t, n)
+
 	send(t, n, "after the upgrade")
-	repo := releasedRepository(t)
-	if info := continueRepository(t, repo, dir); info.NewBodies != 1 {
+	repo := releasedRepository(t, r)
+	if info := continueRepository(t, r, repo, dir); info.NewBodies != 1 {
 		t.Errorf("the run read %d bodies, want only the new one", info.NewBodies)
 	}
 }
 
 func TestReleasedBackupRestores(t *testing.T) {
 	t.Parallel()
-	repo, dir := releasedRepository(t), t.TempDir()
-	src, err := repo.OpenRunID(t.Context(), "20261227T105512.337827Z-624b7eb8")
+	eachRelease(t, testReleasedBackupRestores)
+}
+
+func testReleasedBackupRestores(t *testing.T, r release) {
+	repo, dir := releasedRepository(t, r), t.TempDir()
+	src, err := repo.ChooseRun(t.Context(), backup.Choice{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,22 +107,23 @@ func TestReleasedBackupRestores(t *testing.T) {
 	}
 	n := runReleased(t, dir)
 	// A restore does not keep \Recent, which the released checksums cover, so compare with the original itself.
-	original := runReleased(t, unpack(t, "testdata/released/7a12bbb.tar.gz"))
-	want := checkReleasedMail(t, original, "testdata/released/7a12bbb.json", "the original")
+	original := runReleased(t, unpack(t, "testdata/released/"+r.commit+".tar.gz"))
+	want := checkReleasedMail(t, original, "testdata/released/"+r.commit+".json", "the original")
 	if diff := cmp.Diff(want, shown(t, n, "alice", "bob", "carol"), cmpopts.IgnoreFields(shownMailbox{}, "Validity", "Sum")); diff != "" {
 		t.Errorf("restored mail (-want +got):\n%s", diff)
 	}
 	checkReleasedFeatures(t, n)
 	releasedDKIMRecord(t, n)
-	if info := continueRepository(t, repo, dir); info.Messages != src.Info().Messages || info.Queued != 1 {
+	if info := continueRepository(t, r, repo, dir); info.Messages != src.Info().Messages || int(info.Queued) != len(r.queued) {
 		t.Errorf("the restored cluster's run is %+v, and the released one %+v", info, src.Info())
 	}
+	r.checkAdded(t, n)
 }
 
-// releasedRepository opens a copy of a repository with two runs.
-func releasedRepository(t *testing.T) *backup.Repository {
+// releasedRepository opens a copy of a release's repository.
+func releasedRepository(t *testing.T, r release) *backup.Repository {
 	t.Helper()
-	dir := unpack(t, "testdata/released/backups/7a12bbb.tar.gz")
+	dir := unpack(t, "testdata/released/backups/"+r.commit+".tar.gz")
 	key, err := backup.LoadKey(filepath.Join(dir, "key"))
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +136,7 @@ func releasedRepository(t *testing.T) *backup.Repository {
 }
 
 // continueRepository adds a run of the node in dir, and verifies it together with the released runs.
-func continueRepository(t *testing.T, repo *backup.Repository, dir string) backup.Info {
+func continueRepository(t *testing.T, r release, repo *backup.Repository, dir string) backup.Info {
 	t.Helper()
 	client := admin.NewClient(dir)
 	defer client.Close()
@@ -113,7 +144,7 @@ func continueRepository(t *testing.T, repo *backup.Repository, dir string) backu
 	if err != nil {
 		t.Fatal(err)
 	}
-	if report, err := repo.Verify(t.Context(), backup.VerifyOptions{}); err != nil || report.Runs != 3 || len(report.Problems) > 0 {
+	if report, err := repo.Verify(t.Context(), backup.VerifyOptions{}); err != nil || report.Runs != r.runs+1 || len(report.Problems) > 0 {
 		t.Errorf("verify: %+v, %v", report, err)
 	}
 	return result.Info
@@ -137,6 +168,9 @@ func checkReleasedFeatures(t *testing.T, n *Node) {
 	}
 	if f := call(t, n, ops.UserShow, admin.Name{Name: erinAddr}).Forward; f != nil {
 		got["forwarding"] = *f.To
+	}
+	for _, name := range []string{"accounts", "aliases"} { // see checkReleasedPeople
+		got[name] = slices.DeleteFunc(got[name], func(row string) bool { return strings.Contains(row, peopleDomain) })
 	}
 	want := map[string][]string{
 		"accounts":       {"alice@example.org", "bob@example.org", "carol@example.org", "dave@example.org", erinAddr, "support@example.org"},

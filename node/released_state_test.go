@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,6 +20,7 @@ const (
 	releasedObjectIDs   = "e24b61f61a1f5f564574fa30ed6a20d3b954981b8358bdcbc6a0711c498c02b9"
 	releasedDKIMKeyPart = "toNLIEHZlwHMf5hjcJz9blAKuTemX7XrLp0cJLq1"
 	releasedAppPassword = "dwypd-kabdq-25bob-debjy-skjxcy"
+	releasedQueued      = "held@elsewhere.test held 1"
 	releasedTOTPSecret  = "RC7V 2NAT OGVB CCE6 NQNT BY4L UJL4 RVC3"
 )
 
@@ -36,12 +38,12 @@ func TestReleasedSettingsKeysAndQueue(t *testing.T) {
 	cfg.Outbound.Resolver = []string{dns.Addr()}
 
 	n := run(t, cfg)
-	checkReleasedState(t, n)
+	checkReleasedState(t, n, releasedQueued)
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	n = run(t, cfg)
-	checkReleasedState(t, n)
+	checkReleasedState(t, n, releasedQueued)
 
 	// A one-time code is valid once, so only this start checks it.
 	dave := browse(t, n, "http")
@@ -63,14 +65,16 @@ func TestReleasedSettingsKeysAndQueue(t *testing.T) {
 }
 
 // checkReleasedState checks everything that can be read without changing it.
-func checkReleasedState(t *testing.T, n *Node) {
+func checkReleasedState(t *testing.T, n *Node, queued ...string) {
 	t.Helper()
 	releasedDKIMRecord(t, n)
 	info := call(t, n, ops.UserShow, admin.Name{Name: "alice@example.org"}).Info
 	if diff := cmp.Diff(map[string]string{"name": "Alice Example", "room": "7"}, info); diff != "" {
 		t.Errorf("user information (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{"held@elsewhere.test held 1"}, recipientsOf(leaving(t, n, admin.OutgoingRequest{}))); diff != "" {
+	recipients := recipientsOf(leaving(t, n, admin.OutgoingRequest{}))
+	slices.Sort(recipients)
+	if diff := cmp.Diff(queued, recipients); diff != "" {
 		t.Errorf("outbound queue (-want +got):\n%s", diff)
 	}
 

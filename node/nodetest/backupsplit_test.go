@@ -36,7 +36,7 @@ func TestBackupsOnBothSidesOfTakeover(t *testing.T) {
 	backUp(main)
 	awaitStoredInSync(standby)
 	c.Unplug(main)
-	c.WaitFor("the main node notices", func() bool { return !loggedInSync(main) })
+	c.WaitFor("the main node continues alone", func() bool { return main.Send(Users()[0], "cut off") == nil })
 	takeOverOn(t, standby)
 	c.WaitFor("the successor accepts mail", func() bool { return standby.Send(Users()[0], "after the takeover") == nil })
 	if split := backUp(standby).Split; split != nil {

@@ -285,3 +285,24 @@ func TestRejoinKeepsSnoozesAndReportsTheRest(t *testing.T) {
 	}
 	awaitSubjects(p.survivor, u[0], "before", "alone")
 }
+
+func TestRejoinRemovedNodeThatCameBackAsMain(t *testing.T) {
+	takesLong(t)
+	p := newSplitPair(t, nil)
+	revert := p.copyOldDisk(t)
+	startSwitch(p.old, p.survivor)
+	awaitSwitched(p.Cluster, p.survivor, p.old)
+	p.old.Stop()
+	p.WaitFor("the node is removed", func() bool {
+		move, err := Run(t.Context(), p.survivor, ops.NodeRemove, admin.NodeRequest{Node: p.old.Name()})
+		return err == nil && move.Done
+	})
+	p.serveReverted(revert)
+	sendToAll(p.old, "reverted")
+	p.old.Stop()
+	p.Heal()
+	if r := p.rejoin(); !r.Renewed {
+		t.Errorf("report: %+v", r)
+	}
+	p.expectAll("before", "reverted")
+}

@@ -13,7 +13,7 @@ import (
 
 var (
 	seed      = flag.Uint64("schedule.seed", 0, "run the schedule of faults with this seed alone")
-	schedules = flag.Uint64("schedules", 0, "run this many schedules of faults; 0: two with -long, else none")
+	schedules = flag.Uint64("schedules", 0, "run this many schedules of faults; 0: a few with -long, else none")
 )
 
 // A schedule is a series of faults that follows from a seed. What the nodes do
@@ -30,20 +30,7 @@ type schedule struct {
 // restored from disk copies of different ages. With every second seed,
 // a node also joins before a death is noticed.
 func TestSchedules(t *testing.T) {
-	seeds := []uint64{1, 2}
-	switch {
-	case *seed != 0:
-		seeds = []uint64{*seed}
-	case *schedules != 0:
-		seeds = nil
-		first := rand.Uint64()
-		for i := range *schedules {
-			seeds = append(seeds, first+i)
-		}
-	default:
-		takesLong(t)
-	}
-	for _, s := range seeds {
+	for _, s := range scheduleSeeds(t, 1, 2) {
 		t.Run(fmt.Sprint("seed=", s), func(t *testing.T) {
 			if *schedules != 0 {
 				t.Parallel() // they wait more than they work: see -parallel
@@ -74,12 +61,30 @@ func TestSchedules(t *testing.T) {
 			run.mend()
 			c.Settle()
 			load.More(2)
+			run.wantNoConflictLogged()
 			load.Check()
 			for _, h := range histories {
 				h.Check()
 			}
 		})
 	}
+}
+
+// scheduleSeeds returns the seeds that the flags select, or else the given ones.
+func scheduleSeeds(t *testing.T, seeds ...uint64) []uint64 {
+	switch {
+	case *seed != 0:
+		seeds = []uint64{*seed}
+	case *schedules != 0:
+		seeds = nil
+		first := rand.Uint64()
+		for i := range *schedules {
+			seeds = append(seeds, first+i)
+		}
+	default:
+		takesLong(t)
+	}
+	return seeds
 }
 
 // forgetful has the log keep nothing that is in a checkpoint, and many checkpoints:

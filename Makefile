@@ -127,12 +127,14 @@ chaos:
 	go run ./test/chaos $(if $(HOURS),-for $(HOURS)h -hold 8s -state chaos.json) $(CHAOS)
 
 # Needs root and the Git history: creates a cluster with each release in OLD, then
-# upgrades and grows it under load.
+# upgrades and grows it under load. For those that are also in OLD_PAIR, it then upgrades a pair.
 OLD ?= 7a86548 7a12bbb b97f8a6
+OLD_PAIR ?= b97f8a6
 outgrow:
 	set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; for old in $(OLD); do \
 		echo "upgrading from $$old"; mkdir $$dir/$$old; git archive $$old | tar -x -C $$dir/$$old; \
 		go build -C $$dir/$$old -o covey ./cmd/covey; go run ./test/chaos -upgrade-from $$dir/$$old/covey $(CHAOS); \
+		case " $(OLD_PAIR) " in *" $$old "*) go run ./test/chaos -upgrade-from $$dir/$$old/covey $(CHAOS) -nodes 2;; esac; \
 	done
 
 # Whether chaos would notice: a program with a planted bug each time, until it is

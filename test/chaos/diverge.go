@@ -26,8 +26,15 @@ func (cp checkpoint) delivered(x *message) bool { return cp[x].added == acked &&
 // get new IDs. An earlier ID must still not be reused. The clients must be paused.
 func (l *ledger) expectNewValidity() {
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.oldValidity = maps.Clone(l.validity)
+	l.mu.Unlock()
+	l.allowNewValidity()
+}
+
+// allowNewValidity is like expectNewValidity, but a mailbox may also keep its UIDVALIDITY.
+func (l *ledger) allowNewValidity() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	clear(l.validity)
 	maps.DeleteFunc(l.objects, func(key, _ string) bool { return strings.Contains(key, "ID of ") })
 }

@@ -25,6 +25,8 @@ type fault struct {
 	endsProcess bool
 	// clean is true if the fault must not interrupt any SMTP or LMTP transaction.
 	clean bool
+	// conflict is true if nodes may report a conflict of histories until the fault is repaired.
+	conflict bool
 }
 
 // faults lists the faults. All of them need a cluster of at least three nodes; see also pairFaults.
@@ -56,7 +58,7 @@ var faults = []fault{
 	{name: "F-31", what: "gossip blocked", do: blockGossip},
 	{name: "F-36", what: "rolling restart", do: rollingRestart, clean: true},
 	{name: "F-38", what: "add, replace and remove nodes", do: changeMembers},
-	{name: "F-39", what: "wiped disk", do: wipeOne},
+	{name: "F-39", what: "wiped disk", do: func(c *cluster) error { return c.wipe(c.random()) }},
 	{name: "F-40", what: "a node returns after the log was truncated", do: staleNode},
 	{name: "F-60", what: "a node joins before a failure is detected, then fails too", do: joinBeforeDeathIsNoticed},
 	{name: "F-61", what: "all nodes are restored from disk copies of different ages", do: restoreFromBackups},
@@ -551,10 +553,9 @@ func (c *cluster) retire(h *host) error {
 	return h.umount()
 }
 
-// wipeOne restarts a host with an empty disk. The host joins with a new node ID, which then
+// wipe restarts a host with an empty disk. The host joins with a new node ID, which then
 // replaces its old ID in the cluster.
-func wipeOne(c *cluster) error {
-	h := c.random()
+func (c *cluster) wipe(h *host) error {
 	old := c.id(h)
 	h.logf("wiped")
 	h.kill()

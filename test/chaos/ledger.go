@@ -124,6 +124,8 @@ const (
 	crashed       = "crashed"
 	unrecovered   = "not recovered"
 	brokenSession = "broken"
+	falseAlarm    = "false alarm"
+	secondHistory = "second history"
 )
 
 func (l *ledger) reportLocked(kind, format string, args ...any) {

@@ -2,7 +2,7 @@
 // it, and checks that every reply the clients received was true.
 //
 //	chaos [-for 2m] [-seed N] [-nodes N] [-only F-02,P-09] [-state FILE]
-//	chaos -upgrade-from OLD_BINARY [-seed N]
+//	chaos -upgrade-from OLD_BINARY [-seed N] [-nodes 2]
 //
 // Each node has its own network namespace, and its data directory is on its own loop-mounted ext4
 // file system. The nodes and the clients share one bridge. The program re-executes itself in new
@@ -16,7 +16,7 @@
 // (internal/testenv/history).
 //
 // Without -nodes, two clusters run one after the other: three nodes, and then a pair with the faults
-// in pair.go.
+// in pair.go. A long run adds those in history.go.
 //
 // The seed determines the order of faults and all other random choices of the harness. Processes
 // and networks are not deterministic, so a seed reproduces a schedule but not an interleaving.
@@ -74,7 +74,7 @@ func (o *options) flags(fs *flag.FlagSet) {
 	fs.IntVar(&o.nodes, "nodes", 0, "number of nodes; 2 is a pair (default: three nodes for two thirds of the time, then a pair)")
 	fs.IntVar(&o.shards, "shards", 8, "number of mailbox shards")
 	fs.IntVar(&o.users, "users", 0, "number of users (default: three per shard)")
-	fs.StringVar(&o.upgradeFrom, "upgrade-from", "", "instead of the faults, create the cluster with this older binary, upgrade it, and grow it to 8 nodes and 48 shards")
+	fs.StringVar(&o.upgradeFrom, "upgrade-from", "", "instead of the faults, create the cluster with this older binary, upgrade it, and grow it to 8 nodes and 48 shards; with -nodes 2, only upgrade it")
 	fs.IntVar(&o.rate, "rate", 40, "deliveries per second")
 	fs.StringVar(&o.dir, "dir", "", "directory for disks and logs (default: a temporary directory); removed if the run passes")
 	fs.StringVar(&o.bin, "bin", "", "covey binary (default: build it)")

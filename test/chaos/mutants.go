@@ -20,19 +20,31 @@ import (
 // can expose a bug, and omits those that only slow the cluster down.
 const mutantFaults = "F-02,F-03,F-06,F-07,F-09,F-10,F-11,F-12,F-20,F-21,F-25,F-26,F-39,F-40"
 
+// specificFaults has the faults for the bugs that mutantFaults cannot expose.
+var specificFaults = map[string]string{
+	"no-comparison":      "P-14",
+	"no-fence":           "P-14",
+	"forgotten-rollback": "P-14",
+	"no-exclusion":       "P-18",
+	"silent-stranger":    "P-22",
+	"false-alarm":        "P-06",
+	"late-fork":          "P-15",
+	"early-fork":         "P-14",
+	"no-renewal":         "P-17",
+}
+
 // mutantTimeout is how long a planted bug may go undetected.
 const mutantTimeout = 10 * time.Minute
 
 // mutants checks that the test detects deliberately planted bugs (all of them, or the named ones).
 // It builds a binary for each bug, tests it until the first violation, and reports how long that
-// took. All bugs get the same fault schedule, which depends only on the seed.
+// took. The fault schedule depends only on the seed and on specificFaults.
 func mutants(ctx context.Context, o options, names []string) error {
 	dir, err := os.MkdirTemp("", "covey-mutants-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	o.only = cmp.Or(o.only, mutantFaults)
 	var rows []string
 	missed := 0
 	for _, bug := range planted.Bugs() {
@@ -63,7 +75,7 @@ func mutants(ctx context.Context, o options, names []string) error {
 
 var (
 	violationLine = regexp.MustCompile(`(?m)^  VIOLATION ([a-z ]+): (.*)$`)
-	roundLine     = regexp.MustCompile(`(?m)^round \d+, (F-\d+)`)
+	roundLine     = regexp.MustCompile(`(?m)^round \d+, ([FP]-\d+)`)
 )
 
 // runMutant runs the chaos test against a binary with a planted bug. A cluster that fails to start
@@ -72,7 +84,8 @@ func runMutant(ctx context.Context, o options, bug planted.Bug, bin string) (row
 	dir := filepath.Join(filepath.Dir(bin), bug.Name)
 	args := []string{
 		"-until-bad", "-for", mutantTimeout.String(), "-seed", fmt.Sprint(o.seed), "-hold", o.faultDuration.String(),
-		"-dir", dir, "-bin", bin, "-only", o.only, "-nodes", "3",
+		"-rate", fmt.Sprint(o.rate), "-shards", fmt.Sprint(o.shards),
+		"-dir", dir, "-bin", bin, "-only", cmp.Or(o.only, specificFaults[bug.Name], mutantFaults),
 	}
 	ctx, cancel := context.WithTimeout(ctx, mutantTimeout+5*time.Minute)
 	defer cancel()

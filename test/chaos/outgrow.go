@@ -31,15 +31,25 @@ var outgrowSteps = []fault{
 	}},
 }
 
-// outgrow runs outgrowSteps, and then checks that the cluster is balanced.
+// outgrow runs outgrowSteps, and then checks that the cluster is balanced. A pair is only upgraded.
 func (c *cluster) outgrow(ctx context.Context, round func(fault) error) error {
-	for _, step := range outgrowSteps {
-		if err := errors.Join(ctx.Err(), round(step)); err != nil {
-			return err
-		}
+	if c.nodes == pairNodes {
+		return runSteps(ctx, pairUpgradeSteps, round)
+	}
+	if err := runSteps(ctx, outgrowSteps, round); err != nil {
+		return err
 	}
 	if err := c.await(ctx, memberTimeout, "the cluster to be balanced", c.balanced); err != nil {
 		c.ledger.report(unrecovered, "%v", err)
+	}
+	return nil
+}
+
+func runSteps(ctx context.Context, steps []fault, round func(fault) error) error {
+	for _, step := range steps {
+		if err := errors.Join(ctx.Err(), round(step)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -62,19 +72,25 @@ func upgrade(c *cluster) error {
 				c.ledger.report(falseReply, "compression was turned on while %s ran the old version", h.name)
 			}
 		}
-		h.logf("upgrade")
-		if err := h.stop(25 * time.Second); err != nil {
-			c.ledger.report(brokenSession, "%v", err)
-		}
-		h.bin, h.env = c.bin, append(h.env, compressAfter)
-		if err := h.start(); err != nil {
-			return err
-		}
-		if err := c.await(context.Background(), recoverTimeout, "all nodes to be ready", c.settled); err != nil {
+		if err := c.upgradeHost(h); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// upgradeHost restarts a host with the new binary, and waits until it is safe to stop the next one.
+func (c *cluster) upgradeHost(h *host) error {
+	h.logf("upgrade")
+	if err := h.stop(25 * time.Second); err != nil {
+		c.ledger.report(brokenSession, "%v", err)
+	}
+	h.bin = c.bin
+	h.env = append(h.env, compressAfter)
+	if err := h.start(); err != nil {
+		return err
+	}
+	return c.awaitSettled()
 }
 
 func addNodes(c *cluster) error {

@@ -26,7 +26,7 @@ var pairFaults = []fault{
 	{name: "P-08", what: "switch", do: func(c *cluster) error { return c.switchRoles(noFault) }},
 	{name: "P-09", what: "kill of either node during a switch", do: func(c *cluster) error { return c.switchRoles(killDuringSwitch) }},
 	{name: "P-10", what: "main node destroyed, takeover, new standby", do: destroyMain},
-	{name: "P-11", what: "main node continues alone, takeover, rejoin", do: divergeAndRejoin},
+	{name: "P-11", what: "main node continues alone, takeover, rejoin", do: divergeAndRejoin, conflict: true},
 	{name: "P-12", what: "compaction and erasure during a failure", do: compactDuring(anyPairFailure)},
 }
 

@@ -58,11 +58,7 @@ func choose(all []fault, only string) (list []fault, skipped map[string]string, 
 
 // run runs rounds until the -for duration has elapsed.
 func run(ctx context.Context, o options) error {
-	all := faults
-	if o.nodes == pairNodes {
-		all = pairFaults
-	}
-	list, skipped, err := choose(all, o.only)
+	list, skipped, err := choose(o.candidates(), o.only)
 	if err != nil {
 		return err
 	}
@@ -143,6 +139,8 @@ func (c *cluster) round(ctx context.Context, f fault, from map[string]history.Ac
 	l.mu.Lock()
 	l.replies, l.totals.running = nil, f.name
 	l.mu.Unlock()
+	c.mayConflict = f.conflict
+	alarms := c.loggedAlarms()
 	c.load.moving.Store(false)
 	c.load.resume()
 	c.sleep(0.3)
@@ -158,6 +156,7 @@ func (c *cluster) round(ctx context.Context, f fault, from map[string]history.Ac
 	recovered := c.awaitRecovery(ctx, healed)
 	c.sleep(0.2)
 	c.load.pause()
+	c.checkAlarms(alarms)
 
 	if n := c.load.broken.Load() - broken; f.clean && n > 0 {
 		l.report(brokenSession, "%d transactions were interrupted by a %s", n, f.what)

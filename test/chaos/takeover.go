@@ -32,6 +32,7 @@ func destroyMain(c *cluster) error {
 		return err
 	} else if n > earlier { // on an overloaded machine
 		fmt.Printf("  %s reported that it continued alone, so its disk is kept for a rejoin\n", old.name)
+		c.mayConflict = true
 		return c.takeOverAndMerge(synced)
 	}
 	end := c.noQuorum(c.hosts...)

@@ -112,7 +112,7 @@ func (s *totals) table(w io.Writer) {
 	fmt.Fprintf(w, "\nseed %d, %d rounds, %v\n\n", s.Seed, s.Rounds, (time.Duration(s.Seconds) * time.Second).Round(time.Second))
 	fmt.Fprintf(w, "| fault | times | longest time without an acknowledgment, per shard: p50 | p99 | max | recovery time: p50 | max |\n|---|---|---|---|---|---|---|\n")
 	var gaps, recovery []float64
-	for _, f := range slices.Concat(faults, []fault{poisoned}, pairFaults) {
+	for _, f := range slices.Concat(faults, historyFaults, []fault{poisoned}, pairFaults, pairHistoryFaults, pairUpgradeSteps) {
 		x := s.Faults[f.name]
 		if x == nil {
 			continue

@@ -1,5 +1,7 @@
 package planted
 
+import "slices"
+
 // PoisonWord is the word that triggers the Poison bug.
 const PoisonWord = "arsenic-and-old-lace"
 
@@ -15,7 +17,7 @@ func Poison() Bug {
 
 // Bugs returns the bugs that the cluster tests are expected to detect.
 func Bugs() []Bug {
-	return append(storageBugs(), append(replicationBugs(), sessionBugs()...)...)
+	return slices.Concat(storageBugs(), replicationBugs(), sessionBugs(), historyBugs())
 }
 
 func storageBugs() []Bug {

@@ -34,6 +34,7 @@ func TestBugsCompile(t *testing.T) {
 		t.Skip("make scenarios runs this")
 	}
 	packages := []string{"github.com/covey-mail/covey/storage/...", "github.com/covey-mail/covey/replica", "github.com/covey-mail/covey/mailbox", "github.com/covey-mail/covey/pop3d"}
+	packages = append(packages, "github.com/covey-mail/covey/node/internal/rejoin")
 	if err := compile(t.TempDir(), os.DevNull, packages, append(Bugs(), Poison())); err != nil {
 		t.Error(err)
 	}

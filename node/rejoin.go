@@ -113,6 +113,8 @@ func (j rejoiner) begin(ctx context.Context) (err error) {
 	case errors.Is(err, covey.NotFound):
 		return covey.Errorf(covey.Invalid, "%v, and nothing was changed. If it runs an older version, upgrade it and try again. "+
 			"Otherwise this node must be emptied and joined as a new node; before that, covey export can read its mail while it is stopped", err)
+	case err != nil && self.Blames(old.directory.Standbys().Pair.Main):
+		return covey.Errorf(covey.Invalid, "the disk of the main node was rolled back, and nothing was changed here: run covey cluster takeover on this node, and then covey cluster rejoin on the main node")
 	case err != nil:
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
@@ -213,6 +215,9 @@ func (j rejoiner) merge(ctx context.Context, r *folder.Rejoin) (report admin.Rej
 			return old.openShard(ctx, id)
 		},
 	}, c)
+	if c.Absent != 0 && !r.Finished { // otherwise it is probably the new node, which is stopped for this run
+		report.Absent, report.AbsentStandby = c.Absent.String(), c.AbsentStandby
+	}
 	return report, c.Bytes, err
 }
 
@@ -229,6 +234,7 @@ func (j rejoiner) checkSpace(r *folder.Rejoin) error {
 func (n *Node) serveRejoin() {
 	s := rejoin.Server{Directory: n.engine.directory, Transfer: n.control.Transfer, DiskUsed: n.replicaBytes, Logger: n.log}
 	s.Folder, s.Log, s.Host = n.dataDir, n.engine.log, n.engine.host
+	s.Connected = n.links.Connected
 	s.Rejoined = n.links.Lineage().Forget
 	s.Remove = func(ctx context.Context, id covey.NodeID) error {
 		_, err := control.WaitForMove(ctx, n.control.RemoveNode, admin.NodeRequest{Node: id.String()}, func(control.MoveUpdate) {})

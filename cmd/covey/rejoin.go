@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/covey-mail/covey/node"
@@ -54,11 +55,20 @@ func (c *clusterRejoinCmd) Run(ctx context.Context, io stdio) error {
 
 // printRejoinAdvice says what follows a finished merge. It returns an error if mail may be missing.
 func printRejoinAdvice(io stdio, r admin.RejoinReport, start string) error {
+	hasMail := func(u admin.UnownedAccount) bool { return !u.Purged && u.Messages+len(u.Files) > 0 }
 	switch {
-	case len(r.Problems) > 0:
+	case len(r.Problems) > 0, slices.ContainsFunc(r.Unowned, hasMail):
 		fmt.Fprintf(io.out, "Keep the old data in %s: it may hold the only copy of some mail.\n", r.OldData)
 	case r.OldData != "":
 		fmt.Fprintf(io.out, "The old data is in %s. Delete it when you no longer need it.\n", r.OldData)
+	}
+	switch {
+	case r.AbsentStandby:
+		fmt.Fprintf(io.out, "\nThe standby %s is down but still a member, so this node would not take its place. "+
+			"If it is lost, or ran on this machine before the disk was rolled back, first run on the main node: covey node remove %[1]s\n", r.Absent)
+	case r.Absent != "":
+		fmt.Fprintf(io.out, "\nNode %s is down but still a member. "+
+			"If it ran on this machine before the disk was rolled back, run once the new node is up: covey node replace %[1]s NEW\n", r.Absent)
 	}
 	fmt.Fprintln(io.out, "\nStart the node, which then joins as a new node and copies the cluster's mail:", start)
 	if r.Replace != "" {

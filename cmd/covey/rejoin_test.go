@@ -23,3 +23,17 @@ func TestRejoinKeepsOldDataInDoubt(t *testing.T) {
 		}
 	}
 }
+
+func TestRejoinAdvice(t *testing.T) {
+	for want, r := range map[string]admin.RejoinReport{
+		"covey node remove 1234":      {Absent: "1234", AbsentStandby: true},
+		"covey node replace 1234 NEW": {Absent: "1234"},
+		"Keep the old data":           {OldData: "old", Unowned: []admin.UnownedAccount{{Messages: 1}}},
+		"Delete it":                   {OldData: "old", Unowned: []admin.UnownedAccount{{Messages: 1, Purged: true}}},
+	} {
+		var out strings.Builder
+		if err := printRejoinAdvice(stdio{out: &out}, r, "covey serve"); err != nil || !strings.Contains(out.String(), want) {
+			t.Errorf("got %q, %v; want %q", &out, err, want)
+		}
+	}
+}

@@ -16,6 +16,10 @@ type RejoinReport struct {
 	Replace     string    `json:"replace,omitempty"`      // the old node, if it is still a member
 	Erased      time.Time `json:"erased,omitzero"`        // the cluster's last erasure, if the old node missed it
 
+	// Absent is a member that is down, and may have run on this machine before its disk was rolled back.
+	Absent        string `json:"absent,omitempty"`
+	AbsentStandby bool   `json:"absent_standby,omitempty"`
+
 	Merged   int `json:"merged"`   // messages that were added to accounts
 	Present  int `json:"present"`  // new messages that the cluster has, has deleted, or got from an earlier run
 	Outbound int `json:"outbound"` // outbound messages that were queued, on hold

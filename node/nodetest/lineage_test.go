@@ -81,6 +81,14 @@ func awaitAllInboxes(n *Node, subjects ...string) {
 	}
 }
 
+// rejoinAndExpect merges a stopped node, which must leave exactly these messages.
+func rejoinAndExpect(old, survivor *Node, subjects ...string) {
+	p := splitPair{old.cluster, old, survivor}
+	p.t.Helper()
+	p.rejoin()
+	p.expectAll(subjects...)
+}
+
 func TestRolledBackMainNodeDoesNotStart(t *testing.T) {
 	takesLong(t)
 	withBothCopies(t, func(t *testing.T, snapshot func(*testing.T, *Node) func()) {
@@ -93,6 +101,7 @@ func TestRolledBackMainNodeDoesNotStart(t *testing.T) {
 		wantStopReason(t, a.TryStart(t.Context()), "rolled back")
 
 		b.Stop() // both remember the result
+		splitPair{b.cluster, b, a}.expectRefusal("covey cluster takeover on this node")
 		wantStopReason(t, a.TryStart(t.Context()), "rolled back")
 		b.Start()
 		awaitAlarm(b, a.Name(), "rolled back", "covey cluster takeover")
@@ -149,10 +158,10 @@ func TestStandbyDoesNotFollowAnotherHistory(t *testing.T) {
 		b.Stop()
 		a.Stop()
 		revert()
-		for range 3 {
+		for _, subject := range []string{"first", "second", "third"} {
 			a.Stop()
 			a.Start()
-			sendToAll(a, "forked")
+			sendToAll(a, subject)
 		}
 		b.Start()
 		wantStopReason(t, awaitFailure(a), "rolled back")
@@ -163,6 +172,7 @@ func TestStandbyDoesNotFollowAnotherHistory(t *testing.T) {
 		a.Stop()
 		takeOverOn(t, b)
 		awaitAllInboxes(b, "before", "after")
+		rejoinAndExpect(a, b, "before", "after", "first", "second", "third")
 	})
 }
 
@@ -267,25 +277,35 @@ func TestRemovedStandbyOnlyRaisesAnAlarm(t *testing.T) {
 		awaitAlarm(n, "split", "covey cluster rejoin")
 		sendToAll(n, "split")
 	}
+	a.Stop()
+	rejoinAndExpect(a, b, "before", "split", "split")
+	a.Start()
+	paired(c, b, a)
+	awaitNoAlarm(a, b)
 }
 
 // No node that the old main node knows is left.
 func TestAnyNodeOfASuccessorExcludes(t *testing.T) {
 	takesLong(t)
 	c, a, b := syncedPair(t)
+	c.Unplug(a)
+	sendToAll(a, "alone")
 	a.Kill()
+	c.Heal()
 	takeOverOn(t, b)
 	third := c.Node()
 	third.Start()
 	paired(c, b, third)
 	b.Kill()
 	takeOverOn(t, third)
-	b.Wipe()
-	b.Config.Cluster.Join = []string{third.PeerAddr()}
+	rejoinAndExpect(b, third, "before")
 	b.Start()
 	a.StandbyTimeout = waitTimeout
 	wantStopReason(t, a.TryStart(t.Context()), "covey cluster rejoin")
 	awaitAlarm(third, a.Name(), "covey cluster rejoin")
+	rejoinAndExpect(a, third, "before", "alone") // through the standby
+	a.Start()
+	awaitNoAlarm(a, b, third)
 }
 
 func TestTakeoverOnACopyStopsNobody(t *testing.T) {

@@ -1,7 +1,9 @@
 package nodetest
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -305,4 +307,116 @@ func TestRejoinRemovedNodeThatCameBackAsMain(t *testing.T) {
 		t.Errorf("report: %+v", r)
 	}
 	p.expectAll("before", "reverted")
+}
+
+func TestRejoinRevertedToBeforeItsRejoin(t *testing.T) {
+	takesLong(t)
+	p := newSplitPair(t, nil)
+	p.split()
+	sendToAll(p.old, "alone")
+	p.takeOver()
+	revert := backUp(t, p.old)
+	p.rejoin()
+	p.old.Start()
+	paired(p.Cluster, p.survivor, p.old)
+	newer := p.old.Name()
+	p.old.Stop()
+	if r := p.rejoin(); r.Absent != "" {
+		t.Errorf("a repeated run reports its own new node: %+v", r)
+	}
+	revert()
+	if r := p.rejoin(); r.Absent != newer || !r.AbsentStandby {
+		t.Fatalf("got %+v, want the absent standby %s", r, newer)
+	}
+	p.WaitFor("the node is removed", func() bool {
+		move, err := Run(t.Context(), p.survivor, ops.NodeRemove, admin.NodeRequest{Node: newer})
+		return err == nil && move.Done
+	})
+	p.old.Start()
+	paired(p.Cluster, p.survivor, p.old)
+	p.expectAll("before", "alone")
+}
+
+// Like a successor of an older version, this one has seen no starts and cannot compare logs.
+func TestRejoinAfterTakeoverWithoutStarts(t *testing.T) {
+	takesLong(t)
+	p, u := newSplitPair(t, nil), Users()
+	paired(p.Cluster, p.old, p.survivor)
+	p.survivor.Stop()
+	splitPair{p.Cluster, p.survivor, p.old}.forgetStarts()
+	p.WaitFor("the standby is removed", func() bool { // or the erasure would wait for it
+		move, err := Run(t.Context(), p.old, ops.NodeRemove, admin.NodeRequest{Node: p.survivor.Name()})
+		return err == nil && move.Done
+	})
+	sendToAll(p.old, "alone")
+	wantJobs(t, compact(t, p.old, admin.CompactRequest{Erase: true}), 1) // truncates the logs
+	p.takeOver()
+	purged := u[len(u)-1] // whose message is the last shared one of its shard
+	p.deleteForGood(purged)
+	MustRun(t, p.survivor, ops.UserRename, admin.RenameRequest{Address: purged, To: "renamed@example.org"})
+	p.rejoin()
+	p.expect("renamed@example.org", "INBOX", "alone")
+	p.expect(u[0], "INBOX", "before", "alone")
+}
+
+func TestRejoinAccountIDsAssignedInOneSecond(t *testing.T) {
+	takesLong(t)
+	p, hash := newSplitPair(t, nil), saltedHash("secret")
+	revert := p.copyOldDisk(t)
+	startSwitch(p.old, p.survivor)
+	awaitSwitched(p.Cluster, p.survivor, p.old)
+	p.serveReverted(revert)
+	var ours, theirs string
+	p.WaitFor("both sides assign an ID in the same second", func() bool {
+		ours = fmt.Sprintf("%d@example.org", time.Now().UnixNano())
+		theirs = "other" + ours
+		p.addUserThrough(p.old, admin.UserRequest{Address: ours, Hash: &hash})
+		p.addUserThrough(p.survivor, admin.UserRequest{Address: theirs, Hash: &hash})
+		a := MustRun(t, p.old, ops.UserShow, admin.Name{Name: ours})
+		b := MustRun(t, p.survivor, ops.UserShow, admin.Name{Name: theirs})
+		return a.ID == b.ID && a.Created.Equal(b.Created)
+	})
+	p.WaitFor("mail is accepted", func() bool { return p.old.Send(ours, "private") == nil })
+	p.WaitFor("mail is accepted", func() bool { return p.survivor.Send(theirs, "own") == nil })
+	p.old.Stop()
+	p.Heal()
+	r := p.rejoin()
+	if !slices.ContainsFunc(r.Unowned, func(u admin.UnownedAccount) bool { return u.Address == ours && u.Reused && u.Messages == 1 }) {
+		t.Errorf("accounts without an owner: %+v, want %s", r.Unowned, ours)
+	}
+	p.expect(theirs, "INBOX", "own")
+}
+
+// The cluster has emptied the node's shards, so it also lacks the mail from before the fork.
+func TestRejoinAfterAcceptedLoss(t *testing.T) {
+	takesLong(t)
+	c := Started(t, 3, Options{Replicas: 1})
+	p := splitPair{c, c.nodes[2], c.nodes[0]}
+	lost, _ := ledBy(t, c, p.old)
+	sendToAll(p.old, "before")
+	awaitAllInboxes(p.old, "before")
+	revert := backUpOnline(t, p.old)
+	sendToAll(p.old, "after")
+	p.old.Stop()
+	revert()
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	if p.old.TryStart(ctx) == nil { // it records a start
+		p.old.Kill()
+	}
+	p.expectRefusal("only this node has some shards")
+	p.WaitFor("the node is removed", func() bool {
+		move, err := Run(t.Context(), p.survivor, ops.NodeRemove, admin.NodeRequest{Node: p.old.Name(), AcceptLoss: true})
+		return err == nil && move.Done
+	})
+	r, err := node.Rejoin(t.Context(), p.old.Config, node.RejoinOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("report: %+v", r)
+	for _, user := range lost {
+		if !slices.ContainsFunc(r.Uncertain, func(s admin.SavedMail) bool { return s.Address == user }) {
+			p.expect(user, "INBOX", "before")
+		}
+	}
 }

@@ -95,6 +95,23 @@ func (p past) grew(id covey.ShardID, last uint64) bool {
 	return p.shared && len(p.unseen) > 0 && p.unseen[0].Logs[id].Last < last
 }
 
+// oneRun reports whether the node stored the entries from low to end without a restart. If low is shared,
+// so is end, unless a snapshot with memory was resumed.
+func (p past) oneRun(id covey.ShardID, log terms, low uint64, end directory.LogEnd) bool {
+	if term, err := log.Term(low); err == nil { // a leader that restarts needs a new term
+		return term == end.Term
+	}
+	recorded := false
+	for _, s := range p.unseen {
+		at := s.Logs[id].Last
+		if s.Accepted || low <= at && at < end.Index {
+			return false
+		}
+		recorded = recorded || at < low
+	}
+	return recorded
+}
+
 // terms is the part of a Raft log that fork reads.
 type terms interface {
 	FirstIndex() (uint64, error)

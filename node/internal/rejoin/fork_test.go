@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/internal/lineage"
 )
 
@@ -47,6 +48,30 @@ func TestProofOverridesEstimate(t *testing.T) {
 	} {
 		if got := (bounds{10, 12}).within(proved); got != want {
 			t.Errorf("with proof of %v: got %v, want %v", proved, got, want)
+		}
+	}
+}
+
+func TestOneRun(t *testing.T) {
+	truncated := termLog{first: 20}
+	for _, tc := range []struct {
+		name   string
+		log    termLog
+		starts []uint64 // where the log ended
+		want   bool
+	}{
+		{"one term", termLog{10, []uint64{2, 2, 2}}, nil, true},
+		{"election in between", termLog{10, []uint64{1, 2, 2}}, nil, false},
+		{"starts before and after", truncated, []uint64{9, 12}, true},
+		{"start in between", truncated, []uint64{9, 10}, false},
+		{"earlier starts are unknown", truncated, []uint64{12}, false},
+	} {
+		var p past
+		for _, last := range tc.starts {
+			p.unseen = append(p.unseen, lineage.Start{Logs: map[covey.ShardID]lineage.Position{1: {Last: last}}})
+		}
+		if got := p.oneRun(1, tc.log, 10, directory.LogEnd{Index: 12, Term: 2}); got != tc.want {
+			t.Errorf("%s: got %v, want %v", tc.name, got, tc.want)
 		}
 	}
 }

@@ -112,8 +112,7 @@ func (m *merge) finish(ctx context.Context) error {
 	if !m.cluster.Extended {
 		return nil
 	}
-	var member covey.NodeID
-	err := m.cluster.ask(ctx, opFinish, 0, nil, &member)
+	member, err := decode[covey.NodeID](m.cluster.send(ctx, opFinish, 0, nil))
 	if member != 0 {
 		m.report.Replace = member.String()
 	}

@@ -46,7 +46,8 @@ func (m *merge) ownerOf(ctx context.Context, id covey.AccountID) (owner, error) 
 	if known || id == 0 || id >= m.cluster.NextAccount {
 		return o, nil
 	}
-	if err := m.cluster.ask(ctx, opOwner, uint64(id), nil, &o); err != nil {
+	o, err := decode[owner](m.cluster.send(ctx, opOwner, uint64(id), nil))
+	if err != nil {
 		return o, err
 	}
 	was, err := findOwner(ctx, m.old.Directory, id)
@@ -71,7 +72,7 @@ func (m *merge) sameAccount(ctx context.Context, was, now owner) (bool, error) {
 	switch {
 	case now.ID == 0, was.ID != 0 && !was.Created.Equal(now.Created):
 		return false, nil
-	case was.Address == now.Address, !m.mayReuseIDs():
+	case was.Address == now.Address, !m.mayReuseIDs(), m.trustsEnds():
 		return true, nil
 	case slices.Contains(m.cluster.Lost, now.Shard):
 		return false, nil

@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/replica"
+	"github.com/covey-mail/covey/storage/seglog"
 )
 
 // A plan is what the first run has found out. It is stored before the cluster is changed, because the
@@ -45,13 +46,46 @@ func (m *merge) loadPlan(ctx context.Context) error {
 		m.plan.Forks = append(m.plan.Forks, found)
 		if m.cluster.Same && id != covey.DirectoryShard { // a takeover has renewed them already
 			log := m.old.Log.Group(id)
-			last, _ := log.LastIndex() // never fails
+			last, _ := log.LastIndex()             // never fails
 			served := m.cluster.own.grew(id, last) // an election adds an entry, even if clients only read
 			m.plan.Renew = m.plan.Renew || served || found.Low < last
 		}
 	}
+	if m.trustsEnds() {
+		m.extendForks()
+	}
 	b, _ = json.Marshal(m.plan) // numbers cannot fail
 	return durable.WriteFile(m.old.FS, path, b, 0o600)
+}
+
+// trustsEnds reports whether the takeover recorded no starts, as in older versions, and neither the disk
+// stamp nor any shard suggests that the histories parted before it.
+func (m *merge) trustsEnds() bool {
+	c := m.cluster
+	if c.Same || len(c.Seen) > 0 || c.own.rolledBack {
+		return false
+	}
+	for i, end := range c.Ends {
+		id := covey.ShardID(i)
+		log := m.old.Log.Group(id)
+		last, _ := log.LastIndex() // never fails
+		if min(last, m.fork(id).High) < end.Index || contradicts(log, end) {
+			return false
+		}
+	}
+	return true
+}
+
+// extendForks moves each fork to the recorded end if the node has not restarted since the last entry that
+// is known to be shared. The cluster may have purged or sent the mail in between.
+func (m *merge) extendForks() {
+	for i, found := range m.plan.Forks {
+		id := covey.ShardID(i)
+		end := directory.Takeover{Ends: m.cluster.Ends}.End(id)
+		if m.cluster.own.oneRun(id, m.old.Log.Group(id), found.Low, end) {
+			m.plan.Forks[id].Low = found.High
+		}
+	}
 }
 
 // fork returns where the old node's log of a shard and the cluster's part.
@@ -104,7 +138,11 @@ func (m *merge) estimate(id covey.ShardID, state replica.LogState) (found bounds
 	case (c.Same || c.Survivor) && own.rolledBack && !c.RolledBack && passive:
 		return bounds{state.LastIndex, state.LastIndex}, state.LastIndex, true
 	case c.Same && own.rolledBack && !c.RolledBack:
-		return own.estimate(id, unbounded, true), unbounded, false
+		found = own.estimate(id, unbounded, true)
+		if sole && !c.Member { // node remove --accept-loss may have emptied the shard
+			found.Low = 0
+		}
+		return found, unbounded, false
 	case c.Same && !own.rolledBack && !sole:
 		theirs := past{unseen: c.Unseen, shared: true, rolledBack: true}
 		return theirs.estimate(id, unbounded, true), unbounded, false
@@ -116,10 +154,16 @@ func (m *merge) estimate(id covey.ShardID, state replica.LogState) (found bounds
 	if recorded.Index == 0 || sum != 0 && sum == recorded.Sum {
 		return bounds{recorded.Index, recorded.Index}, recorded.Index, true
 	}
-	term, err := log.Term(recorded.Index)
-	olderTerm := err == nil && term < recorded.Term
-	otherSum := sum != 0 && recorded.Sum != 0
 	tooShort := sole && state.LastIndex < recorded.Index
 	end = fork(log, recorded)
-	return own.estimate(id, end, end == recorded.Index && (olderTerm || otherSum || tooShort)), end, false
+	return own.estimate(id, end, end == recorded.Index && (tooShort || contradicts(log, recorded))), end, false
+}
+
+// contradicts reports whether a log has an older term or another command at a recorded end.
+func contradicts(log *seglog.Group, end directory.LogEnd) bool {
+	if term, err := log.Term(end.Index); err == nil && term < end.Term {
+		return true
+	}
+	sum := replica.EntrySum(log, end.Index, end.Term)
+	return sum != 0 && end.Sum != 0 && sum != end.Sum
 }

@@ -31,11 +31,9 @@ func (m *merge) compareLogs(ctx context.Context, id covey.ShardID, end uint64) (
 	for to = min(to, end); from <= to; {
 		middle := from + (to-from)/2
 		entry := lastCommand(log, middle)
-		v := unknown
-		if entry.Sum != 0 {
-			if err := m.cluster.ask(ctx, opCompare, uint64(id), entry, &v); err != nil {
-				return proved, err
-			}
+		v, err := m.cluster.compare(ctx, id, entry)
+		if err != nil {
+			return proved, err
 		}
 		if v == different {
 			to = entry.Index - 1

@@ -23,6 +23,37 @@ const (
 	opFinish                   // → the member to replace, as JSON
 )
 
+type request struct {
+	former covey.ClusterID
+	op     byte
+	number uint64
+	data   []byte
+
+	seen  []lineage.Mark   // the data of opInfo, which older versions omit
+	entry directory.LogEnd // the data of opCompare
+}
+
+func parseRequest(b []byte) (request, error) {
+	var req request
+	r := wire.NewReader(b)
+	copy(req.former[:], r.Raw(len(req.former)))
+	req.op = r.Byte()
+	req.number = r.Uint()
+	req.data = r.Raw(r.Len())
+	err := r.Err()
+	switch {
+	case err != nil:
+	case req.op == opInfo && len(req.data) > 0:
+		err = json.Unmarshal(req.data, &req.seen)
+	case req.op == opCompare:
+		err = json.Unmarshal(req.data, &req.entry)
+	}
+	if err != nil {
+		return request{}, covey.Errorf(covey.Invalid, "decode rejoin request: %w", err)
+	}
+	return req, nil
+}
+
 // Info describes the cluster to a node that wants to rejoin.
 type Info struct {
 	Time        time.Time          `json:"time"` // of the takeover
@@ -47,6 +78,11 @@ type Info struct {
 	Survivor bool           `json:"survivor,omitempty"` // it took part in the takeover, so its disk has gone back
 	Stale    bool           `json:"stale,omitempty"`    // it has had a later disk stamp
 	Seen     []lineage.Mark `json:"seen,omitempty"`
+
+	// Absent is another member that is down, and is the pair's standby or has the caller's address. It may
+	// be what an earlier rejoin made of the caller, before its disk was rolled back.
+	Absent        covey.NodeID `json:"absent,omitempty"`
+	AbsentStandby bool         `json:"absent_standby,omitempty"`
 
 	// If Same: whether the responder lacks a start that the caller has seen, and its first start after
 	// those that they both know.
@@ -79,6 +115,12 @@ func (c Caller) HasConflict() bool {
 	return c.RolledBack != 0
 }
 
+// Blames reports whether the node has recorded that another one has to rejoin, because of a rollback.
+func (c Caller) Blames(id covey.NodeID) bool {
+	conflict := c.Conflicts[id]
+	return conflict.Kind == lineage.Older && conflict.Outsider == id
+}
+
 // Connect contacts the Server that call reaches on a node. It returns covey.NotFound if the Server does
 // not know the caller's cluster.
 func Connect(ctx context.Context, self Caller, node covey.NodeID, call func(context.Context, []byte) ([]byte, error)) (*Cluster, error) {
@@ -86,10 +128,13 @@ func Connect(ctx context.Context, self Caller, node covey.NodeID, call func(cont
 	c.mail = transfer.NewClient(func(ctx context.Context, shard covey.ShardID, request []byte) ([]byte, error) {
 		return c.send(ctx, opTransfer, uint64(shard), request)
 	})
-	c.mail.BatchBytes = 256 << 10 // a join call carries at most 1 MiB
-	if err := c.ask(ctx, opInfo, 0, self.Seen[node], &c.Info); err != nil {
+	c.mail.BatchBytes = 256 << 10            // a join call carries at most 1 MiB
+	seen, _ := json.Marshal(self.Seen[node]) // numbers cannot fail
+	info, err := decode[Info](c.send(ctx, opInfo, 0, seen))
+	if err != nil {
 		return nil, err
 	}
+	c.Info = info
 	c.own.unseen, c.own.shared = self.Unseen(c.Seen)
 	c.own.rolledBack = self.RolledBack != 0 || self.Lacks(c.Seen) || c.Stale || c.Survivor
 	return c, nil
@@ -126,7 +171,9 @@ func (c *Cluster) Refusal(addr string) error {
 	case c.Main:
 		return covey.Errorf(covey.Invalid, "this node is still the main node of the cluster: first run covey cluster takeover on the standby (%s)", addr)
 	case c.Stalled:
-		return covey.Errorf(covey.Unavailable, "the cluster at %s does not work without this node: start its other nodes, or see covey status there", addr)
+		return covey.Errorf(covey.Unavailable, "the cluster at %s does not work without this node: start its other nodes. "+
+			"If that is not enough, first run covey cluster takeover there if it is a standby, or else covey cluster recover; "+
+			"if only this node has some shards, see docs/reference/rejoin.md", addr)
 	}
 	return nil
 }
@@ -135,14 +182,31 @@ func (c *Cluster) send(ctx context.Context, op byte, number uint64, data []byte)
 	return c.call(ctx, append(wire.AppendUint(append(c.self.Former[:], op), number), data...))
 }
 
-// ask is send with JSON in both directions.
-func (c *Cluster) ask(ctx context.Context, op byte, number uint64, request, reply any) error {
-	b, err := json.Marshal(request)
-	if err == nil {
-		b, err = c.send(ctx, op, number, b)
+// compare asks whether the cluster has committed a command.
+func (c *Cluster) compare(ctx context.Context, id covey.ShardID, entry directory.LogEnd) (verdict, error) {
+	if entry.Sum == 0 {
+		return unknown, nil
 	}
+	data, _ := json.Marshal(entry) // numbers cannot fail
+	return decode[verdict](c.send(ctx, opCompare, uint64(id), data))
+}
+
+// A reply is a response that is sent as JSON.
+type reply interface {
+	Info | owner | verdict | covey.NodeID
+}
+
+func encode[T reply](v T, err error) ([]byte, error) {
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return json.Unmarshal(b, reply)
+	return json.Marshal(v)
+}
+
+func decode[T reply](b []byte, err error) (T, error) {
+	var v T
+	if err == nil {
+		err = json.Unmarshal(b, &v)
+	}
+	return v, err
 }

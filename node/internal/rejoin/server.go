@@ -10,7 +10,6 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/peer"
-	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/lineage"
 	"github.com/covey-mail/covey/replica"
@@ -31,6 +30,8 @@ type Server struct {
 	DiskUsed  func() int64
 	Logger    *slog.Logger
 
+	// Connected reports whether a member is this node or has a link to it.
+	Connected func(covey.NodeID) bool
 	// Remove removes a member, as covey node remove does.
 	Remove func(context.Context, covey.NodeID) error
 	// Rejoined is called when a node has been merged, and can no longer run.
@@ -41,21 +42,17 @@ type Server struct {
 // cluster's ID or one in a takeover record, and have the node's key if that is known. Otherwise the error
 // is covey.Denied, or covey.NotFound for the first request, which Connect must be able to tell from a
 // rejected connection.
-func (s *Server) Serve(ctx context.Context, from peer.Remote, request []byte) ([]byte, error) {
-	var former covey.ClusterID
-	r := wire.NewReader(request)
-	copy(former[:], r.Raw(len(former)))
-	op, number := r.Byte(), r.Uint()
-	data := r.Raw(r.Len())
-	if err := r.Err(); err != nil {
+func (s *Server) Serve(ctx context.Context, from peer.Remote, b []byte) ([]byte, error) {
+	req, err := parseRequest(b)
+	if err != nil {
 		return nil, err
 	}
 	d := s.Directory
 	current, _ := d.Cluster()
-	t, recorded := d.Takeover(former)
+	t, recorded := d.Takeover(req.former)
 	node, known := d.Node(from.Node)
-	allowed := (recorded || former == current) && (!known || node.Key.Equal(from.Key))
-	if op == opInfo && len(data) == 0 { // an older command would take the recorded log ends for the fork
+	allowed := (recorded || req.former == current) && (!known || node.Key.Equal(from.Key))
+	if req.op == opInfo && len(req.data) == 0 { // an older command would take the recorded log ends for the fork
 		allowed = allowed && t.Main == from.Node
 		if allowed && !from.Stamp.Follows(node.Stamp) {
 			return nil, covey.Errorf(covey.Denied, "the disk of node %s was rolled back: upgrade Covey there to rejoin", from.Node)
@@ -63,50 +60,39 @@ func (s *Server) Serve(ctx context.Context, from peer.Remote, request []byte) ([
 	}
 	if !allowed {
 		kind := covey.Denied
-		if op == opInfo {
+		if req.op == opInfo {
 			kind = covey.NotFound
 		}
 		return nil, covey.Errorf(kind, "the cluster has no record of a takeover from node %s", from.Node)
 	}
-	switch op {
+	switch req.op {
 	case opInfo:
 		s.Logger.Info("a node asks to rejoin", "id", from.Node.String(), "from", from.Addr)
-		info := Info{Same: former == current}
-		err := s.describe(ctx, &info, from, t, data)
+		info := Info{Same: req.former == current}
+		err := s.describe(ctx, &info, from, t, req.seen)
 		return encode(info, err)
 	case opOwner:
 		if err := d.CatchUp(ctx); err != nil {
 			return nil, err
 		}
-		return encode(findOwner(ctx, d, covey.AccountID(number)))
+		return encode(findOwner(ctx, d, covey.AccountID(req.number)))
 	case opTransfer:
-		return s.Transfer(ctx, covey.ShardID(number), data)
+		return s.Transfer(ctx, covey.ShardID(req.number), req.data)
 	case opCompare:
-		var entry directory.LogEnd
-		if err := json.Unmarshal(data, &entry); err != nil {
-			return nil, covey.Errorf(covey.Invalid, "decode rejoin request: %w", err)
-		}
-		return encode(s.compare(ctx, covey.ShardID(number), entry))
+		return encode(s.compare(ctx, covey.ShardID(req.number), req.entry))
 	case opRenew:
-		if err := d.CatchUp(ctx); err != nil || d.EraID() != number {
+		if err := d.CatchUp(ctx); err != nil || d.EraID() != req.number {
 			return nil, err
 		}
 		return nil, d.BeginRenewal(ctx)
 	case opFinish:
 		return json.Marshal(s.finish(ctx, from.Node))
 	}
-	return nil, covey.Errorf(covey.Invalid, "unknown rejoin request %d: the node is older than this command", op)
-}
-
-func encode(v any, err error) ([]byte, error) {
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(v)
+	return nil, covey.Errorf(covey.Invalid, "unknown rejoin request %d: the node is older than this command", req.op)
 }
 
 // describe completes the reply to opInfo. t is zero if info.Same.
-func (s *Server) describe(ctx context.Context, info *Info, from peer.Remote, t directory.Takeover, request []byte) error {
+func (s *Server) describe(ctx context.Context, info *Info, from peer.Remote, t directory.Takeover, seen []lineage.Mark) error {
 	d := s.Directory
 	record, err := lineage.Load(s.Folder)
 	if err != nil {
@@ -117,6 +103,8 @@ func (s *Server) describe(ctx context.Context, info *Info, from peer.Remote, t d
 	info.Member = s.isMember(from.Node)
 	info.Survivor = !info.Same && (info.Member || slices.Contains(t.Survivors, from.Node))
 	info.Stale = d.CheckDisk(from.Node, from.Stamp) != nil
+	info.Absent = s.absentMember(from.Node)
+	info.AbsentStandby = d.Standbys().Has(info.Absent)
 	info.Extended = true
 	info.Shards, info.Lost = d.Shards(), d.LostShards()
 	info.Bytes = s.DiskUsed()
@@ -131,10 +119,6 @@ func (s *Server) describe(ctx context.Context, info *Info, from peer.Remote, t d
 		}
 		return nil
 	}
-	var seen []lineage.Mark
-	if err := json.Unmarshal(request, &seen); err != nil {
-		return covey.Errorf(covey.Invalid, "decode rejoin request: %w", err)
-	}
 	info.NextAccount = d.NextAccountID()
 	info.Seen = record.Seen[from.Node]
 	info.RolledBack = record.Lacks(seen)
@@ -147,6 +131,19 @@ func (s *Server) describe(ctx context.Context, info *Info, from peer.Remote, t d
 func (s *Server) isMember(id covey.NodeID) bool {
 	node, known := s.Directory.Node(id)
 	return known && node.State != directory.Removed
+}
+
+// absentMember returns Info.Absent. The cluster does not remove that member by itself, because it may be
+// another machine.
+func (s *Server) absentMember(caller covey.NodeID) covey.NodeID {
+	was, known := s.Directory.Node(caller)
+	for _, n := range s.Directory.Nodes() {
+		inPlace := n.ID == s.Directory.Standbys().Pair.Standby || known && n.Peer == was.Peer
+		if inPlace && n.ID != caller && !s.Connected(n.ID) {
+			return n.ID
+		}
+	}
+	return 0
 }
 
 // worksWithout reports whether the directory has a quorum, and no shard needs the node for its own.

@@ -75,7 +75,7 @@ func mutants(ctx context.Context, o options, names []string) error {
 
 var (
 	violationLine = regexp.MustCompile(`(?m)^  VIOLATION ([a-z ]+): (.*)$`)
-	roundLine     = regexp.MustCompile(`(?m)^round \d+, ([FP]-\d+)`)
+	roundLine     = regexp.MustCompile(`(?m)^(?:round \d+,|chaos:) ([FP]-\d+)`)
 )
 
 // runMutant runs the chaos test against a binary with a planted bug. A cluster that fails to start

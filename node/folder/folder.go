@@ -317,4 +317,8 @@ func (f *Folder) save() error {
 }
 
 // Close unlocks the data directory.
-func (f *Folder) Close() error { return f.lock.Close() }
+func (f *Folder) Close() error {
+	// A child process shares the lock between its fork and its exec, so closing alone may not release it.
+	_ = syscall.Flock(int(f.lock.Fd()), syscall.LOCK_UN)
+	return f.lock.Close()
+}

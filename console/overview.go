@@ -225,7 +225,7 @@ func clusterVerdict(s admin.Status) verdict {
 	conflict := slices.IndexFunc(s.Warnings, func(f admin.Finding) bool { return f.Code == admin.CodeHistoryConflict })
 	switch {
 	case conflict >= 0:
-		return verdict{"error", "The nodes have different histories", sentence(s.Warnings[conflict].Message)}
+		return verdict{"error", "The nodes have different histories", sentence(strings.ReplaceAll(s.Warnings[conflict].Line(), "`", ""))}
 	case hasWarning(s, admin.CodeMainDown):
 		return verdict{"error", "The main node does not respond", "No mail is served through this node. Start the main node, or if it is lost, switch it off and run “covey cluster takeover” on the standby."}
 	case !s.Ready:

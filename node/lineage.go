@@ -7,9 +7,12 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/lineage"
 	"github.com/covey-mail/covey/node/internal/rejoin"
+	"github.com/covey-mail/covey/node/recovery"
 )
 
 // This file holds the startup steps that keep a node from serving a history that its cluster has left.
@@ -78,4 +81,14 @@ func (n *Node) tookOver(ctx context.Context, addr string) bool {
 		reply, _, err := n.links.CallAsOutsider(ctx, addr, cluster.MethodRejoin, request)
 		return reply, err
 	})
+}
+
+// StartRefusal returns why the stopped node in a data directory refuses to start, if it was excluded or
+// rolled back, and otherwise nil.
+func StartRefusal(dir string) error {
+	f := &folder.Folder{FS: durable.OS(), Dir: dir} // locking it could make a start fail
+	if err := recovery.CheckExcluded(f); errors.Is(err, covey.Denied) {
+		return err
+	}
+	return lineage.WhyStopped(f)
 }

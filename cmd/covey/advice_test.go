@@ -10,6 +10,7 @@ func TestAdvice(t *testing.T) {
 		"review it with covey queue list^, then send it with: covey queue release --all^",
 		"run `covey backup set --resume^`, or `covey user set a@example.org --no-migrating^` later",
 		"covey backup set --to DIRECTORY --key-file FILE^",
+		"run `covey cluster takeover` on the standby, and `covey cluster rejoin^` on this node",
 		"Check covey status^. It says more",
 		"see `covey help backup set`, `covey init` and `covey status --data /other`",
 	} {

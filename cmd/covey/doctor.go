@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/doctor"
 )
@@ -31,6 +32,7 @@ func (c *doctorCmd) Run(ctx context.Context, io stdio) error {
 	if src, ok := checkConfig(d, c.source()); ok {
 		client := admin.NewClient(d.Host.Data)
 		client.Start, client.Runs = src.startHint(d.Host.Data), d.Host.Runs
+		client.Refusal = func() error { return node.StartRefusal(d.Host.Data) }
 		defer client.Close()
 		var domains []string
 		for _, name := range c.Domain {
@@ -114,7 +116,9 @@ func checkNode(ctx context.Context, d *doctor.Doctor, client *admin.Client) {
 	s, err := ops.NodeStatus.Call(ctx, client, admin.Empty{})
 	if err != nil {
 		fix := "check the node's log (journalctl -u covey)"
-		if !d.Host.Runs() {
+		if node.StartRefusal(d.Host.Data) != nil {
+			fix = "run covey status on the other nodes, and do not empty this one"
+		} else if !d.Host.Runs() {
 			fix = "start the node; if it stops again, " + fix
 		}
 		d.Add("node", admin.FindingProblem, err.Error(), fix)

@@ -163,6 +163,7 @@ func nextSteps(src configSource, cfg node.Config) string {
 const notJoinedNotice = `
   NOT JOINED: the node in %s already has its own cluster, which includes none of the --join nodes.
   Only a new node can join: stop this one, move its data directory aside, and start it again.
+  If this is a main node whose standby was removed or has yet to join, leave it as it is.
 
 `
 

@@ -225,6 +225,7 @@ func (f dataFlags) client() (*admin.Client, error) {
 	c := admin.NewClient(dir)
 	c.Start = f.source().startHint(dir)
 	c.Runs = func() bool { return node.Runs(dir) }
+	c.Refusal = func() error { return node.StartRefusal(dir) }
 	return c, nil
 }
 

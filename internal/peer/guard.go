@@ -72,13 +72,13 @@ func (n *Net) CallAsOutsider(ctx context.Context, addr string, m Method, req []b
 	return reply, from, err
 }
 
-// ClaimedNode returns the node ID in the certificate that caused ErrOtherSecret, or 0. Anybody can
+// ClaimedNode returns the identity in the certificate that caused ErrOtherSecret, or zero. Anybody can
 // issue such a certificate.
-func ClaimedNode(err error) covey.NodeID {
+func ClaimedNode(err error) (node covey.NodeID, cluster covey.ClusterID) {
 	unknown, ok := errors.AsType[x509.UnknownAuthorityError](err)
 	if !ok || unknown.Cert == nil || len(unknown.Cert.URIs) != 1 {
-		return 0
+		return 0, cluster
 	}
-	node, _, _ := parseURI(unknown.Cert.URIs[0]) // 0 on error
-	return node
+	node, cluster, _ = parseURI(unknown.Cert.URIs[0]) // the node is 0 on error
+	return node, cluster
 }

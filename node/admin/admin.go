@@ -79,6 +79,8 @@ type Client struct {
 	// Runs reports whether a process has the data directory open, as a node does while it starts or
 	// stops. It is optional, and must be set before the first call.
 	Runs func() bool
+	// Refusal returns why the stopped node would refuse to start, or nil. It is optional, like Runs.
+	Refusal func() error
 
 	data string
 	http http.Client
@@ -176,6 +178,8 @@ func (c *Client) explain(err error) error {
 	switch {
 	case notListening && c.Runs != nil && c.Runs():
 		return covey.Errorf(covey.Unavailable, "the node in %s is starting or stopping: try again shortly; its log shows what it is waiting for", c.data)
+	case notListening && c.Refusal != nil && c.Refusal() != nil:
+		return covey.Errorf(covey.Unavailable, "no node is running in %s, because %v", c.data, c.Refusal())
 	case errors.Is(err, os.ErrNotExist):
 		return covey.Errorf(covey.Unavailable, "no node is running in %s: start it with: %s", c.data, c.Start)
 	case errors.Is(err, syscall.ECONNREFUSED):

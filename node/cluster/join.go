@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -182,6 +183,9 @@ func (l *Links) serveJoin(ctx context.Context, from peer.Remote, req []byte) ([]
 	}
 	join := directory.JoinNode{AddNode: directory.AddNode{ID: from.Node, Key: from.Key, NodeInfo: info}, Permanent: standby}
 	if err := d.JoinNode(ctx, join); err != nil {
+		if pair := d.Standbys().Pair; pair.Standby == l.cfg.Folder.ID && !l.Connected(pair.Main) {
+			err = fmt.Errorf("the main node is down; if its disk is lost, run `covey cluster takeover` on the standby: %w", err)
+		}
 		return nil, err
 	}
 	l.log.Info("node joined", "id", from.Node.String(), "peer", info.Peer, "from", from.Addr)

@@ -75,7 +75,10 @@ func (n *Member) stampDisk(ctx context.Context) {
 	has := n.folder.Stamp()
 	switch {
 	case has == me.Stamp:
-		if time.Since(n.stamps.at) < stampInterval {
+		// A main node commits its stamps alone, and would overtake the one that its standby knows.
+		reached, all := n.links.reachable()
+		isolated := reached == 1 && all > 1
+		if isolated || time.Since(n.stamps.at) < stampInterval {
 			return
 		}
 	case has.Follows(me.Stamp):

@@ -12,8 +12,12 @@ import (
 func (s *Server) addConflictStatus(status *admin.Status) {
 	checker := s.cfg.Links.Lineage()
 	for i, conflict := range checker.Conflicts() {
-		f := admin.Finding{Check: "history", Code: admin.CodeHistoryConflict, Status: admin.FindingProblem}
-		f.Message, f.Fix = checker.Explain(conflict, s.nodeLabel(conflict.Node))
+		f := admin.Finding{Check: "replicas", Code: admin.CodeHistoryConflict, Status: admin.FindingProblem}
+		name := s.Hostname(conflict.Node)
+		if name == "" || name == s.cfg.Hostname {
+			name = conflict.Node.String()
+		}
+		f.Message, f.Fix = checker.Explain(conflict, name)
 		status.Warnings = slices.Insert(status.Warnings, i, f)
 		status.Problems = slices.Insert(status.Problems, i, f.Line())
 	}

@@ -163,7 +163,7 @@ func (a *Agent) callAll(ctx context.Context, nodes map[covey.NodeID]string, req 
 			reply, from, err := a.cfg.Call(callCtx, addr, b)
 			mu.Lock()
 			defer mu.Unlock()
-			claimed := peer.ClaimedNode(err)
+			claimed, _ := peer.ClaimedNode(err)
 			switch {
 			case claimed != 0 && claimed != node: // an emptied machine has created its own cluster and secret
 			case errors.Is(err, peer.ErrOtherSecret):

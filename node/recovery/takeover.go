@@ -11,7 +11,7 @@ import (
 // unfinished means that the takeover replaces an earlier plan, which may have changed the logs.
 func (a *Agent) checkTakeover(all reports, force, unfinished bool) (*admin.TakeoverPlan, error) {
 	if !unfinished {
-		if err := a.checkMainIsLost(all); err != nil {
+		if err := a.checkMainIsLost(all, force); err != nil {
 			return nil, err
 		}
 	}
@@ -51,8 +51,20 @@ func (a *Agent) ignored(req admin.RecoverRequest) (ids []covey.NodeID) {
 	return ids
 }
 
+// checkLastResort lets a rolled-back node take over if the node with the newer disk is lost too.
+func checkLastResort(all reports, newer covey.NodeID, force bool) error {
+	if _, responds := all[newer]; responds || !force {
+		return covey.Errorf(covey.Denied, "refusing to take over: the disk of this node was rolled back, and node %s has newer mail; "+
+			"see covey status there, or if that node is permanently lost, add --force", newer)
+	}
+	return nil
+}
+
 // checkMainIsLost refuses unless this node is a standby, and the nodes that it copies do not respond.
-func (a *Agent) checkMainIsLost(all reports) error {
+func (a *Agent) checkMainIsLost(all reports, force bool) error {
+	if r, err := lineage.Load(a.cfg.Folder); err == nil && r.RolledBack != 0 {
+		return checkLastResort(all, r.RolledBack, force)
+	}
 	roles := a.cfg.Directory.Standbys()
 	self, pair := a.cfg.Folder.ID, roles.Pair
 	main, quorum := pair.Partner(self), true

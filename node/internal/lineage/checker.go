@@ -50,6 +50,7 @@ type Checker struct {
 	engine  *Engine     // set by RecordStart
 	actions Actions     // set by Activate
 	active  atomic.Bool // both are set
+	serving atomic.Bool // the checks at startup are over
 
 	saving  sync.Mutex // serializes writes of the record; taken before mu
 	unsaved bool       // the last write has failed; guarded by saving
@@ -96,20 +97,21 @@ func (c *Checker) Activate(a Actions) {
 // update changes the record, and stores it if change reports that it has done something. If the disk
 // is full, the node relies on its memory until a later call succeeds: an outdated record can miss a
 // rollback, but cannot invent one.
-func (c *Checker) update(change func(*Record) bool) {
+func (c *Checker) update(change func(*Record) bool) (stored bool) {
 	c.saving.Lock()
 	defer c.saving.Unlock()
 	c.mu.Lock()
 	changed := change(c.record)
 	c.mu.Unlock()
 	if !changed && !c.unsaved {
-		return
+		return true
 	}
 	err := c.record.save(c.cfg.Folder) // saving keeps other writers out
 	if err != nil && !c.unsaved {
 		c.cfg.Logger.Warn("cannot store the result of a history check; retrying", "err", err)
 	}
 	c.unsaved = err != nil
+	return err == nil
 }
 
 // Accept records that the restore with accept_older_disks has finished.

@@ -18,7 +18,8 @@ type ancestry struct {
 	// Survivors are the nodes that left the receiver's cluster in a recovery, if they are known.
 	Survivors []covey.NodeID `json:"survivors,omitempty"`
 
-	Stops bool `json:"stops,omitempty"` // the sender accepts that it was excluded
+	Informed bool `json:"informed,omitempty"` // the sender has seen the receiver's ancestry
+	Stops    bool `json:"stops,omitempty"`    // and accepts that it was excluded
 }
 
 func (c *Checker) ancestryFor(other peer.Remote) *message {
@@ -46,8 +47,9 @@ func (c *Checker) callOtherCluster(ctx context.Context, other peer.Remote, addr 
 		return cmp.Or(err, errUnexpected)
 	}
 	own.Ancestry.Stops = c.relate(ctx, other, addr, theirs.Ancestry)
+	own.Ancestry.Informed = true
+	_, _, _ = c.call(ctx, addr, own) // the other node also checks by itself
 	if own.Ancestry.Stops {
-		_, _, _ = c.call(ctx, addr, own) // only improves the successor's advice
 		c.actions.Exclude(other)
 	}
 	return ErrConflict
@@ -58,7 +60,9 @@ func (c *Checker) serveOtherCluster(ctx context.Context, other peer.Remote, thei
 		return nil, errStarting
 	}
 	own := c.ancestryFor(other)
-	if theirs.To == c.self && theirs.Ancestry != nil {
+	// An excluded node is reported only once it has had the chance to stop.
+	excluded := c.engine.Directory.FormerCluster(other.Cluster)
+	if theirs.To == c.self && theirs.Ancestry != nil && (theirs.Ancestry.Informed || !excluded) {
 		own.Ancestry.Stops = c.relate(ctx, other, theirs.Addr, theirs.Ancestry)
 	}
 	if own.Ancestry.Stops {
@@ -89,10 +93,10 @@ func (c *Checker) relate(ctx context.Context, other peer.Remote, addr string, th
 	case dir.FormerCluster(other.Cluster):
 		conflict.Kind = Predecessor
 	case shared(c.cfg.Net.Cluster().String()):
-		if c.mayExclude(ctx, c.survivors(other, addr, theirs)) {
+		conflict.Kind = c.overrule(ctx, conflict.Cluster, c.survivors(other, addr, theirs))
+		if conflict.Kind == "" {
 			return true
 		}
-		conflict.Kind = Successor
 	case slices.ContainsFunc(dir.FormerClusters(), shared):
 		conflict.Kind = Sibling
 	default:
@@ -116,26 +120,58 @@ func (c *Checker) survivors(other peer.Remote, addr string, theirs *ancestry) []
 	return []covey.NodeID{other.Node}
 }
 
-// mayExclude reports whether a recovery by the given nodes ends this cluster. It does not if they had
-// been removed on purpose, or if they are still here, so that it was rehearsed on copies of their disks.
-func (c *Checker) mayExclude(ctx context.Context, survivors []covey.NodeID) bool {
-	return slices.ContainsFunc(survivors, func(id covey.NodeID) bool {
-		if c.engine.removed(id) {
-			return false
-		}
-		addr, known := c.cfg.Addr(id)
-		if !known || id == c.self {
-			return true
-		}
-		_, from, _ := c.call(ctx, addr, c.compose(0)) // the certificate is enough
-		return from.Node != id || from.Cluster != c.cfg.Net.Cluster()
+// overrule decides whether a recovery by the given nodes ends this cluster. If not, it returns the kind
+// of conflict to report. The decision is stored, because its reason may not hold at the next contact.
+func (c *Checker) overrule(ctx context.Context, successor string, survivors []covey.NodeID) Kind {
+	c.mu.Lock()
+	kind := c.record.Overruled[successor]
+	c.mu.Unlock()
+	remaining := slices.DeleteFunc(slices.Clone(survivors), c.engine.removed)
+	switch {
+	case kind != "":
+		return kind
+	case slices.ContainsFunc(remaining, func(id covey.NodeID) bool { return c.answersHere(ctx, id) }):
+		kind = Copy
+	case len(remaining) == 0, c.outvotes(remaining):
+		kind = Successor
+	default:
+		return ""
+	}
+	c.update(func(r *Record) bool {
+		r.Overruled[successor] = kind
+		return true
 	})
+	return kind
+}
+
+// answersHere reports whether another node is running in this cluster.
+func (c *Checker) answersHere(ctx context.Context, id covey.NodeID) bool {
+	addr, known := c.cfg.Addr(id)
+	if !known || id == c.self {
+		return false
+	}
+	// The caller's timeout must not count as silence.
+	_, from, _ := c.call(context.WithoutCancel(ctx), addr, c.compose(0)) // the certificate is enough
+	return from.Node == id && from.Cluster == c.cfg.Net.Cluster()
+}
+
+// outvotes reports whether this node is serving in a majority that the survivors of a recovery have
+// left. Permanent standbys are there to replace such a majority, so they are never outvoted.
+func (c *Checker) outvotes(survivors []covey.NodeID) bool {
+	permanent := c.engine.Directory.Standbys().Permanent
+	regular := slices.ContainsFunc(survivors, func(id covey.NodeID) bool { return !slices.Contains(permanent, id) })
+	return regular && c.serving.Load() && len(c.engine.voters()) >= 3 && c.hasQuorumWithout(survivors...)
 }
 
 // metOtherSecret handles a node that has another cluster secret. An emptied node creates one along
-// with its new cluster.
+// with its new cluster, and an excluded node may have missed a rotation.
 func (c *Checker) metOtherSecret(addr string, err error) {
-	if id := peer.ClaimedNode(err); id != 0 && !c.engine.member(id) {
+	id, cluster := peer.ClaimedNode(err)
+	switch {
+	case id == 0, c.engine.member(id):
+	case c.engine.removed(id) && c.engine.Directory.FormerCluster(cluster):
+		c.report(Conflict{Kind: Predecessor, Node: id, Addr: addr, Cluster: cluster.String()})
+	default:
 		c.metStranger(addr)
 	}
 }

@@ -23,6 +23,10 @@ type tip struct {
 	Sum   uint32 `json:"sum,omitempty"` // 0 if unknown
 	Sole  bool   `json:"sole,omitempty"`
 
+	// Appointed is an index at which the other node was the sole voter, if it still is as far as the
+	// sender knows.
+	Appointed uint64 `json:"appointed,omitempty"`
+
 	// A leader adds how far the other node has confirmed its log, and in which term.
 	Acked     uint64 `json:"acked,omitempty"`
 	AckedTerm uint64 `json:"acked_term,omitempty"`
@@ -97,6 +101,7 @@ func (r *Record) examine(c *claim, stamp covey.DiskStamp, logs map[covey.ShardID
 			f.Differs = append(f.Differs, id)
 		}
 		f.Forked = f.Forked || forked
+		f.Lost = f.Lost || log.Last < t.Appointed
 		// Only the leader of a later term can make a follower drop entries that it has confirmed.
 		f.Lost = f.Lost || log.Last < t.Acked && log.Term <= t.AckedTerm
 	}

@@ -46,6 +46,7 @@ func TestExamine(t *testing.T) {
 		"entries came back in a restore": {starts: accepted, log: localLog{Position: leading}, seen: first, tip: tip{Index: 21, Term: 3}},
 
 		"lost start":              {starts: follower, seen: other, want: result{lost: true}},
+		"lost its appointment":    {log: localLog{Position: following}, tip: tip{Index: 35, Term: 5, Appointed: 31}, want: result{lost: true}},
 		"lost stamp":              {stamp: covey.DiskStamp{Count: 4, Mark: 2}, want: result{lost: true}},
 		"lost confirmed entry":    {log: localLog{Position: following}, tip: tip{Index: 20, Term: 3, Acked: 31, AckedTerm: 4}, want: result{lost: true}},
 		"sole voter is behind":    {log: localLog{Position: leading}, tip: tip{Index: 31, Term: 4}, want: result{differs: true}},

@@ -2,6 +2,7 @@ package lineage
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -21,6 +22,7 @@ const (
 	Downgraded  Kind = "downgraded"  // it has gone back to a version that cannot compare histories
 	Predecessor Kind = "predecessor" // this cluster has excluded it
 	Successor   Kind = "successor"   // it has taken over, but may not stop this node
+	Copy        Kind = "copy"        // it has taken over on a copy of a member's disk
 	Sibling     Kind = "sibling"     // both clusters have taken over from the same one
 	Replaced    Kind = "replaced"    // an unrelated cluster has its address
 )
@@ -30,6 +32,7 @@ const (
 const (
 	runningTTL = 30 * time.Second
 	stoppedTTL = time.Hour
+	servedTTL  = 7 * 24 * time.Hour
 )
 
 // A Conflict is a node whose history differs from this node's.
@@ -41,6 +44,7 @@ type Conflict struct {
 
 	Outsider covey.NodeID `json:"outsider,omitempty"` // which of two members has to rejoin, if that is known
 	Stopped  bool         `json:"stopped,omitempty"`  // that node has stopped serving
+	Served   bool         `json:"served,omitempty"`   // both have committed entries of their own
 	Member   bool         `json:"member,omitempty"`   // it was a member at the last contact
 
 	Since time.Time `json:"since"`
@@ -74,6 +78,7 @@ func (c *Checker) note(conflict Conflict) {
 		if !isNew {
 			conflict.Since = before.Since
 			conflict.Stopped = conflict.Stopped || before.Stopped // checks overlap
+			conflict.Served = conflict.Served || before.Served
 		}
 		r.Conflicts[conflict.Node] = conflict
 		return isNew || before.Stopped != conflict.Stopped || before.Outsider != conflict.Outsider
@@ -84,8 +89,15 @@ func (c *Checker) note(conflict Conflict) {
 	}
 }
 
-// Forget ends the conflict with a node that has rejoined.
+// Forget ends the conflict with a node that has rejoined, on all members.
 func (c *Checker) Forget(id covey.NodeID) {
+	c.forget(id)
+	m := c.compose(0)
+	m.Rejoined = id
+	c.broadcast(context.Background(), m, id)
+}
+
+func (c *Checker) forget(id covey.NodeID) {
 	c.update(func(r *Record) bool {
 		delete(r.Conflicts, id)
 		return true
@@ -117,6 +129,8 @@ func (c *Checker) lasts(conflict Conflict) bool {
 		return true
 	case occupant != conflict.Node && c.cfg.Net.Reaches(occupant): // the machine has joined again
 		return false
+	case conflict.Stopped && conflict.Served:
+		return time.Since(conflict.Last) < servedTTL
 	case conflict.Stopped:
 		return time.Since(conflict.Last) < stoppedTTL
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/peer"
 )
 
@@ -45,7 +46,8 @@ type message struct {
 
 	// Relayed replaces the rest. It is a conflict with a node that has stopped, so that the other
 	// members cannot see it for themselves.
-	Relayed *Conflict `json:"relayed,omitempty"`
+	Relayed  *Conflict    `json:"relayed,omitempty"`
+	Rejoined covey.NodeID `json:"rejoined,omitempty"` // ends such a conflict
 }
 
 func decode(b []byte) (*message, error) {
@@ -56,7 +58,7 @@ func decode(b []byte) (*message, error) {
 	tooLong := len(m.Addr) > maxAddr || len(m.Marks) > maxStarts ||
 		m.Relayed != nil && len(m.Relayed.Addr)+len(m.Relayed.Cluster)+len(m.Relayed.Kind) > 2*maxAddr ||
 		m.Claim != nil && len(m.Claim.Seen) > maxStarts ||
-		m.Ancestry != nil && len(m.Ancestry.Former) > maxFormer
+		m.Ancestry != nil && (len(m.Ancestry.Former) > maxFormer || len(m.Ancestry.Survivors) > directory.MaxNodes)
 	if tooLong || m.Finding != nil && m.Claim == nil {
 		return nil, covey.Errorf(covey.Invalid, "malformed history check")
 	}
@@ -138,6 +140,9 @@ func (c *Checker) Serve(ctx context.Context, from peer.Remote, request []byte) (
 	if theirs.Relayed != nil && !c.engine.removed(from.Node) {
 		c.note(*theirs.Relayed)
 	}
+	if theirs.Rejoined != 0 {
+		c.forget(theirs.Rejoined)
+	}
 	if theirs.To != c.self || theirs.Claim == nil {
 		return json.Marshal(c.compose(0))
 	}
@@ -173,11 +178,11 @@ func (c *Checker) directoryIsCurrent() bool {
 	return id == c.cfg.Net.Cluster()
 }
 
-func (c *Checker) hasQuorumWithout(other covey.NodeID) bool {
+func (c *Checker) hasQuorumWithout(others ...covey.NodeID) bool {
 	voters := c.engine.voters()
 	reached := 0
 	for _, id := range voters {
-		if id != other && (id == c.self || c.cfg.Net.Reaches(id)) {
+		if !slices.Contains(others, id) && (id == c.self || c.cfg.Net.Reaches(id)) {
 			reached++
 		}
 	}
@@ -215,8 +220,7 @@ func (c *Checker) stanceToward(other covey.NodeID, hasQuorum bool) stance {
 func (c *Checker) conclude(other covey.NodeID, own, theirs *message) error {
 	v := judge(own.side(c.self), theirs.side(other))
 	if !v.conflict {
-		c.pass(other, theirs.Marks)
-		return nil
+		return c.pass(other, theirs.Marks)
 	}
 	conflict := Conflict{Kind: Diverged, Node: other, Addr: theirs.Addr, Cluster: own.Cluster.String(), Outsider: v.outsider}
 	switch {
@@ -226,6 +230,10 @@ func (c *Checker) conclude(other covey.NodeID, own, theirs *message) error {
 		conflict.Kind = Newer
 	}
 	conflict.Stopped = v.stops(theirs.side(other))
+	conflict.Served = own.Finding.Forked || theirs.Finding.Forked
+	if conflict.Stopped {
+		c.retractPass(other, theirs.Marks)
+	}
 	c.report(conflict)
 	if v.stops(own.side(c.self)) {
 		c.fence(other)
@@ -234,8 +242,8 @@ func (c *Checker) conclude(other covey.NodeID, own, theirs *message) error {
 }
 
 // pass records a successful check. marks is nil for a node of an older version.
-func (c *Checker) pass(other covey.NodeID, marks []Mark) {
-	c.update(func(r *Record) bool {
+func (c *Checker) pass(other covey.NodeID, marks []Mark) error {
+	stored := c.update(func(r *Record) bool {
 		c.passed[other] = time.Now()
 		_, changed := r.Conflicts[other]
 		delete(r.Conflicts, other)
@@ -244,6 +252,22 @@ func (c *Checker) pass(other covey.NodeID, marks []Mark) {
 			changed = true
 		}
 		return changed
+	})
+	if !stored && c.cfg.Accepting { // the old marks would accuse the other node after the restore
+		return covey.Errorf(covey.Unavailable, "cannot record that the disk of node %s is accepted; see the log", other)
+	}
+	return nil
+}
+
+// retractPass forgets a start that passed this node's check before another node proved the rollback.
+// The node's current disk lacks that start, and would be rejected in turn.
+func (c *Checker) retractPass(other covey.NodeID, marks []Mark) {
+	c.update(func(r *Record) bool {
+		if len(marks) < 2 || !slices.Equal(r.Seen[other], marks) {
+			return false
+		}
+		r.Seen[other] = marks[:len(marks)-1]
+		return true
 	})
 }
 
@@ -260,18 +284,22 @@ func isOlderVersion(err error) bool {
 // metOlderVersion handles a member that cannot compare histories, so that stamps are the only evidence.
 func (c *Checker) metOlderVersion(from peer.Remote, addr string, own *claim, reply error) error {
 	conflict := Conflict{Node: from.Node, Addr: addr, Cluster: from.Cluster.String()}
+	c.mu.Lock()
+	proved := c.record.Conflicts[from.Node].Kind == Older
+	c.mu.Unlock()
+	// A main node of that version keeps counting, so a higher stamp does not undo a proof.
+	stale := !from.Stamp.Follows(own.Stamp) || proved && from.Stamp != own.Stamp
 	switch {
 	case strings.Contains(reply.Error(), staleStampText):
 		conflict.Kind = Newer
 		conflict.Outsider = c.self
-	case !c.cfg.Accepting && !from.Stamp.Follows(own.Stamp):
+	case !c.cfg.Accepting && stale:
 		conflict.Kind = Older
 		conflict.Outsider = from.Node
 	case c.requiresCheck() && c.engine.member(from.Node):
 		conflict.Kind = Downgraded
 	default:
-		c.pass(from.Node, nil)
-		return nil
+		return c.pass(from.Node, nil)
 	}
 	stance := c.stanceToward(from.Node, false)
 	if stance == overrules {

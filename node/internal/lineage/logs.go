@@ -54,6 +54,9 @@ func (e *Engine) tips(self, other covey.NodeID) map[covey.ShardID]tip {
 		t.Index, t.Term = e.Host.LastCommitted(g.Group)
 		t.Sole, _ = e.sole(g.Group, self) // after the index, so that it is at least as recent
 		t.Sum = replica.EntrySum(e.Log.Group(g.Group), t.Index, t.Term)
+		if sole, confIndex := e.sole(g.Group, other); sole {
+			t.Appointed = confIndex
+		}
 		for _, f := range g.Followers {
 			if f.Node == other {
 				t.Acked = f.Match

@@ -65,10 +65,36 @@ type Record struct {
 	Stopped    bool         `json:"stopped,omitempty"` // it was a sole voter then, so it must not even start
 
 	Conflicts map[covey.NodeID]Conflict `json:"conflicts,omitempty"`
+
+	// Overruled lists the successor clusters that may not stop this node, by ID.
+	Overruled map[string]Kind `json:"overruled,omitempty"`
 }
 
 // Load returns the Record in a data directory, which is empty if there is none.
 func Load(f *folder.Folder) (*Record, error) {
+	r, err := read(f)
+	if err != nil {
+		return nil, err
+	}
+	if r.Node != f.ID {
+		r = &Record{Node: f.ID}
+	}
+	if r.Cluster != f.Self.Cluster {
+		r = &Record{Node: f.ID, Cluster: f.Self.Cluster, Conflicts: r.unmerged()}
+	}
+	if r.Seen == nil {
+		r.Seen = make(map[covey.NodeID][]Mark)
+	}
+	if r.Overruled == nil {
+		r.Overruled = make(map[string]Kind)
+	}
+	if r.Conflicts == nil {
+		r.Conflicts = make(map[covey.NodeID]Conflict)
+	}
+	return r, nil
+}
+
+func read(f *folder.Folder) (*Record, error) {
 	b, err := durable.ReadFile(f.FS, f.Path(recordFile), maxRecordSize)
 	r := new(Record)
 	if err == nil {
@@ -77,16 +103,31 @@ func Load(f *folder.Folder) (*Record, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("read %s: %w; if the file is corrupt, delete it, which makes the node forget its earlier starts", f.Path(recordFile), err)
 	}
-	if r.Node != f.ID || r.Cluster != f.Self.Cluster {
-		r = &Record{Node: f.ID, Cluster: f.Self.Cluster}
-	}
-	if r.Seen == nil {
-		r.Seen = make(map[covey.NodeID][]Mark)
-	}
-	if r.Conflicts == nil {
-		r.Conflicts = make(map[covey.NodeID]Conflict)
-	}
 	return r, nil
+}
+
+// WhyStopped returns the error with which a rolled-back node has stopped, or nil. It uses only f.FS and
+// f.Dir, and needs no lock.
+func WhyStopped(f *folder.Folder) error {
+	r, err := read(f)
+	if err != nil || !r.Stopped {
+		return nil
+	}
+	return r.Err()
+}
+
+// unmerged returns the conflicts that outlast a takeover: it does not merge the mail that a rolled-back
+// node has accepted.
+func (r *Record) unmerged() map[covey.NodeID]Conflict {
+	kept := make(map[covey.NodeID]Conflict)
+	for id, c := range r.Conflicts {
+		if c.Stopped && c.Served {
+			c.Kind = Predecessor
+			c.Member = false
+			kept[id] = c
+		}
+	}
+	return kept
 }
 
 func (r *Record) save(f *folder.Folder) error {

@@ -15,14 +15,22 @@ import (
 
 const (
 	watchInterval = 5 * time.Second
+	removedRounds = 3  // removed nodes are dialed in every third round
 	maxRemoved    = 16 // how many of the most recently removed nodes are still watched
 )
 
-// Watch repeats CheckAll until ctx ends. The two sides of a split have no other reason to dial each
-// other.
+// Watch repeats CheckAll until ctx ends, and includes removed nodes. The two sides of a split have no
+// other reason to dial each other.
 func (c *Checker) Watch(ctx context.Context) {
+	c.serving.Store(true)
+	round := 0
 	for range ctxtime.Every(ctx, watchInterval) {
-		c.CheckAll(ctx)
+		var removed []directory.Node
+		if round%removedRounds == 0 {
+			removed = c.recentlyRemoved()
+		}
+		round++
+		c.checkEach(ctx, c.targets(removed))
 		c.relay(ctx)
 		c.prune()
 	}
@@ -33,24 +41,33 @@ func (c *Checker) relay(ctx context.Context) {
 	if !c.unrelayed.Swap(false) {
 		return
 	}
-	var calls sync.WaitGroup
 	for _, conflict := range c.Conflicts() {
-		m := c.compose(0)
-		m.Relayed = &conflict
-		for _, member := range c.engine.Directory.Nodes() {
-			addr, _ := c.cfg.Addr(member.ID)
-			if conflict.Stopped && member.ID != conflict.Node && c.cfg.Net.Reaches(member.ID) {
-				calls.Go(func() { _, _, _ = c.call(ctx, addr, m) }) // this node reports it in any case
-			}
+		if conflict.Stopped {
+			m := c.compose(0)
+			m.Relayed = &conflict
+			c.broadcast(ctx, m, conflict.Node)
 		}
-		calls.Wait()
 	}
 }
 
-// CheckAll checks every address at which there may be a node that this one has no link to.
-func (c *Checker) CheckAll(ctx context.Context) {
+// broadcast sends a message about a node to the other members that this one has a link to.
+func (c *Checker) broadcast(ctx context.Context, m *message, about covey.NodeID) {
+	var calls sync.WaitGroup
+	for _, member := range c.engine.Directory.Nodes() {
+		addr, _ := c.cfg.Addr(member.ID)
+		if member.ID != about && c.cfg.Net.Reaches(member.ID) {
+			calls.Go(func() { _, _, _ = c.call(ctx, addr, m) }) // only the member's status depends on it
+		}
+	}
+	calls.Wait()
+}
+
+// CheckAll checks every address at which there may be a member that this node has no link to.
+func (c *Checker) CheckAll(ctx context.Context) { c.checkEach(ctx, c.targets(nil)) }
+
+func (c *Checker) checkEach(ctx context.Context, targets map[string]covey.NodeID) {
 	var checking sync.WaitGroup
-	for addr, id := range c.targets() {
+	for addr, id := range targets {
 		if _, own := c.ownAddrs.Load(addr); own && id == 0 {
 			continue
 		}
@@ -64,8 +81,8 @@ func (c *Checker) CheckAll(ctx context.Context) {
 	checking.Wait()
 }
 
-// targets returns the addresses for CheckAll, each with the member that is expected there or 0.
-func (c *Checker) targets() map[string]covey.NodeID {
+// targets returns the addresses to check, each with the member that is expected there or 0.
+func (c *Checker) targets(removed []directory.Node) map[string]covey.NodeID {
 	targets := make(map[string]covey.NodeID)
 	members := c.engine.Directory.Nodes()
 	missing := func(m directory.Node) bool { // in a large cluster, not all nodes need a link
@@ -77,7 +94,7 @@ func (c *Checker) targets() map[string]covey.NodeID {
 			targets[addr] = 0
 		}
 	}
-	for _, m := range c.recentlyRemoved() {
+	for _, m := range removed {
 		targets[m.Peer] = 0
 	}
 	for _, conflict := range c.Conflicts() {

@@ -120,7 +120,7 @@ containers:
 powercut:
 	COVEY_POWERCUT_ROUNDS=$(ROUNDS) go test -count=1 -timeout 0 -run 'TestPowerCut|TestDiskFilled' -v ./test/powercut
 
-# Needs root: injects faults into three nodes and then into a pair, for two minutes in all, or
+# Needs root: injects faults into three nodes and then into a pair, for six minutes in all, or
 # for HOURS. An interrupted long run resumes from chaos.json and chaos-pair.json.
 HOURS ?=
 chaos:

@@ -30,8 +30,9 @@ type cluster struct {
 
 	addedShards int // since the cluster was created
 
-	r           *rand.Rand // random source for the current round
-	mayConflict bool       // the current round has given nodes a reason to report a conflict
+	r                *rand.Rand // random source for the current round
+	compressedBefore bool       // the version before the upgrade compresses too
+	mayConflict      bool       // the current round has given nodes a reason to report a conflict
 
 	mu      sync.Mutex // guards windows
 	windows []window

@@ -87,7 +87,7 @@ func (c *cluster) compressedSegments() (n int) {
 // startCompressing turns compression on in an upgraded cluster, and compacts what the old version
 // has written.
 func startCompressing(c *cluster) error {
-	if n := c.compressedSegments(); n > 0 {
+	if n := c.compressedSegments(); n > 0 && !c.compressedBefore {
 		c.ledger.report(falseReply, "%d segments were compressed before compression was turned on", n)
 	}
 	c.recovers("compression to be turned on", func() error {

@@ -67,7 +67,7 @@ type options struct {
 
 func (o *options) flags(fs *flag.FlagSet) {
 	fs.Uint64Var(&o.seed, "seed", 1, "seed of the schedule")
-	fs.DurationVar(&o.length, "for", 2*time.Minute, "do not start new rounds after this duration")
+	fs.DurationVar(&o.length, "for", 3*minHistoryRun, "do not start new rounds after this duration")
 	fs.DurationVar(&o.faultDuration, "hold", 3*time.Second, "typical duration of a fault; longer faults are multiples of it")
 	fs.StringVar(&o.only, "only", "", "comma-separated names of the faults to run")
 	fs.StringVar(&o.state, "state", "", "file in which to save the results after each round; an existing file is resumed")

@@ -61,13 +61,14 @@ func upgrade(c *cluster) error {
 	if err != nil {
 		return err
 	}
+	c.compressedBefore = old.Compression != nil
 	for i, h := range c.hosts {
 		if i > 0 && old.Shards == nil {
 			if _, err := call(c.hosts[0], ops.ClusterSet, admin.Settings{Shards: new(finalShards)}); err == nil {
 				c.ledger.report(falseReply, "shards were added while %s ran the old version", h.name)
 			}
 		}
-		if i > 0 {
+		if i > 0 && old.Compression == nil {
 			if _, err := c.hosts[0].operate("cluster", "set", "--compression", "on"); err == nil {
 				c.ledger.report(falseReply, "compression was turned on while %s ran the old version", h.name)
 			}

@@ -14,7 +14,7 @@ func historyBugs() []Bug {
 			{file: lineage + "record.go", old: `json:"rolled_back,omitempty"`, new: `json:"-"`},
 		}},
 		{"no-exclusion", "a node keeps serving after it has met a successor", []edit{
-			skip(lineage+"clusters.go", "survivors []covey.NodeID) bool {", "false"),
+			skip(lineage+"clusters.go", "survivors []covey.NodeID) Kind {", "Successor"),
 		}},
 		{"silent-stranger", "another cluster at a member's address raises no alarm", []edit{
 			skip(lineage+"clusters.go", "func (c *Checker) metStranger(addr string) {", ""),

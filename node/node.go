@@ -283,7 +283,11 @@ func (n *Node) openLinks(context.Context) (err error) {
 		Dial: n.sys.Dial, Transport: n.sys.Gossip, Lookup: n.sys.Lookup, Outbound: n.sys.Outbound,
 		Logger: c.Logger, Metrics: n.metrics,
 	})
-	return withListenHint(err)
+	if err != nil {
+		return withListenHint(err)
+	}
+	n.links.SetGuard(n.links.Lineage())
+	return nil
 }
 
 func (n *Node) enterCluster(ctx context.Context) error { return n.links.Enter(ctx) }

@@ -166,6 +166,8 @@ func (j rejoiner) connect(ctx context.Context, net *peer.Net, self rejoin.Caller
 		switch {
 		case errors.Is(err, covey.NotFound):
 			unknown = addr
+		case lineage.IsOlderVersion(err): // its own advice is to empty this disk
+			errs = append(errs, fmt.Errorf("%s: that node is still starting, or runs a version that cannot merge a rolled-back disk and must be upgraded first", addr))
 		case err != nil:
 			errs = append(errs, fmt.Errorf("%s: %w", addr, err))
 		case !c.Same && !c.Stalled:

@@ -21,27 +21,37 @@ type Guard interface {
 	Err() error
 }
 
-// SetGuard sets the Guard. Call it before Serve and before the first call.
-func (n *Net) SetGuard(g Guard) { n.guard = g }
+// SetGuard sets the Guard. Call it before Config.Pin knows any member.
+func (n *Net) SetGuard(g Guard) { n.guard.Store(&g) }
+
+// loadGuard returns nil if there is no Guard.
+func (n *Net) loadGuard() Guard {
+	if g := n.guard.Load(); g != nil {
+		return *g
+	}
+	return nil
+}
 
 func (n *Net) guardDial(ctx context.Context, to covey.NodeID, addr string, c class) error {
-	if n.guard == nil || c == stream || c == bulk && n.Reaches(to) {
+	guard := n.loadGuard()
+	if guard == nil || c == stream || c == bulk && n.Reaches(to) {
 		return nil
 	}
-	return n.guard.BeforeLink(ctx, to, addr)
+	return guard.BeforeLink(ctx, to, addr)
 }
 
 func (n *Net) guardAccept(c *conn) error {
-	if n.guard == nil || c.class == join {
+	guard := n.loadGuard()
+	if guard == nil || c.class == join {
 		return nil
 	}
-	if err := n.guard.AdmitNode(c.remote.Node); err != nil {
+	if err := guard.AdmitNode(c.remote.Node); err != nil {
 		return &refusal{refusedDisk, err}
 	}
 	if c.class != control {
 		return nil
 	}
-	if err := n.guard.AdmitLink(c.remote.Node); err != nil {
+	if err := guard.AdmitLink(c.remote.Node); err != nil {
 		return &refusal{refusedService, err}
 	}
 	return nil

@@ -34,7 +34,7 @@ type Net struct {
 	joining    atomic.Int64
 	pending    atomic.Pointer[func(covey.NodeID) bool] // see SetPending
 	moved      atomic.Pointer[func(Remote)]            // see SetMoved
-	guard      Guard                                   // see SetGuard; may be nil
+	guard      atomic.Pointer[Guard]                   // see SetGuard
 	gate       *gate
 	refusals   *refusalLog
 	dropped    map[string]prometheus.Counter // by reason
@@ -252,8 +252,8 @@ func (n *Net) check(c class, r Remote, ca []byte) error {
 		return refuse(refusedPin, covey.Denied, "node %s is registered with a different key", r.Node)
 	case !isMember && c != join:
 		return &refusal{refusedPin, n.notPinned(r.Node)}
-	case n.guard != nil && c != join:
-		if err := n.guard.Err(); err != nil {
+	case n.loadGuard() != nil && c != join:
+		if err := n.loadGuard().Err(); err != nil {
 			return &refusal{refusedDisk, err}
 		}
 	}

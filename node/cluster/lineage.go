@@ -8,8 +8,9 @@ import (
 	"github.com/covey-mail/covey/node/internal/lineage"
 )
 
-// guardLinks makes every link depend on a comparison of the two nodes' histories.
-func (l *Links) guardLinks() {
+// openLineage registers the history check. A caller would take a node without it for an older version,
+// so this precedes the listeners.
+func (l *Links) openLineage() {
 	l.lineage = lineage.New(lineage.Config{
 		Folder: l.cfg.Folder, Net: l.Net, Method: methodLineage, Accepting: l.cfg.AcceptOlderDisks, Logger: l.log,
 		Addr: l.addr, JoinAddrs: l.joinAddrs,
@@ -19,7 +20,6 @@ func (l *Links) guardLinks() {
 			return known && m.State == membership.Alive
 		},
 	})
-	l.SetGuard(l.lineage)
 	l.HandleJoin(methodLineage, l.lineage.Serve)
 	l.cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "covey_history_conflicts", Help: "Nodes whose history differs from this node's, because of a rolled-back disk or a split cluster.",

@@ -130,7 +130,7 @@ func Open(cfg Config) (l *Links, err error) {
 		return nil, err
 	}
 	l.SetPending(l.pending)
-	l.guardLinks()
+	l.openLineage()
 	l.HandleJoin(MethodHello, l.serveHello)
 	l.HandleJoin(MethodJoin, l.serveJoin)
 	l.HandleJoin(MethodMeet, l.serveMeet)

@@ -101,7 +101,7 @@ func (s *Server) addRecoveryStatus(status *admin.Status) {
 			noQuorum = append(noQuorum, sh.ID)
 		}
 	}
-	if len(noQuorum) > 0 {
+	if len(noQuorum) > 0 && len(s.cfg.Links.Lineage().Conflicts()) == 0 { // a conflict has its own advice
 		status.Problems = append(status.Problems, fmt.Sprintf("there is no quorum in %s: start the nodes that are down; "+
 			"if they are permanently lost, %s", cluster.ShardList(noQuorum), remedy))
 	}

@@ -129,6 +129,9 @@ func (s *Server) addStandbyStatus(status *admin.Status, pair pairView) {
 			continue
 		}
 		if f, found := explainStandby(status.Peers[i], main, time.Now()); found {
+			if slices.ContainsFunc(status.Shards, func(sh admin.Shard) bool { return slices.Contains(sh.Differ, p.Node) }) {
+				f.Fix = `it will not catch up; see "Replicas differ" in docs/guides/troubleshooting.md`
+			}
 			status.Warnings, status.Problems = append(status.Warnings, f), append(status.Problems, f.Line())
 		}
 	}

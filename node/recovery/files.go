@@ -97,7 +97,7 @@ func (e *Exclusion) Save(f *folder.Folder) error { return save(f, excludedFile, 
 func (e *Exclusion) Err() error {
 	if e.Takeover {
 		return covey.Errorf(covey.Denied, "the standby has taken over (node %s now belongs to cluster %s), so this node must not serve mail: "+
-			"run covey cluster rejoin here to merge the mail that only this node has and to make it the new standby", e.Node, e.Cluster)
+			"run covey cluster rejoin here to merge the mail that only this node has and to join as a new node", e.Node, e.Cluster)
 	}
 	return covey.Errorf(covey.Denied, "the cluster was recovered without this node (node %s now belongs to cluster %s), so this node must not serve mail: "+
 		"run covey cluster rejoin here to merge the mail that only this node has and to join as a new node", e.Node, e.Cluster)

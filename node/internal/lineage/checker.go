@@ -116,6 +116,9 @@ func (c *Checker) update(change func(*Record) bool) (stored bool) {
 
 // Accept records that the restore with accept_older_disks has finished.
 func (c *Checker) Accept() {
+	if !c.active.Load() {
+		return
+	}
 	c.update(func(r *Record) bool {
 		current := &r.Starts[len(r.Starts)-1]
 		changed := !current.Accepted

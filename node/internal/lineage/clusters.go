@@ -41,7 +41,7 @@ func (c *Checker) callOtherCluster(ctx context.Context, other peer.Remote, addr 
 	if from.Node != other.Node || from.Cluster != other.Cluster {
 		return cmp.Or(err, errUnexpected)
 	}
-	if isOlderVersion(err) {
+	if IsOlderVersion(err) {
 		theirs = &message{Ancestry: c.guessAncestry(ctx, other, addr)}
 	} else if err != nil || theirs.Ancestry == nil {
 		return cmp.Or(err, errUnexpected)

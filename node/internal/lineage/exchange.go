@@ -95,7 +95,7 @@ func (c *Checker) Check(ctx context.Context, expected covey.NodeID, addr string)
 		return from, fmt.Errorf("node %s belongs to cluster %s, but node %s belongs to %s: %w", from.Node, from.Cluster, c.self, own.Cluster, cause)
 	case from.Node != own.To:
 		return from, errUnexpected
-	case isOlderVersion(err):
+	case IsOlderVersion(err):
 		return from, c.metOlderVersion(from, addr, own.Claim, err)
 	case err != nil:
 		return from, err
@@ -277,7 +277,8 @@ const (
 	staleStampText    = "is older than the state the cluster last saw"
 )
 
-func isOlderVersion(err error) bool {
+// IsOlderVersion reports whether a call that names no cluster has failed because it reached such a version.
+func IsOlderVersion(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), unknownMethodText) || strings.Contains(err.Error(), staleStampText))
 }
 

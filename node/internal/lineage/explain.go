@@ -80,7 +80,9 @@ func (c *Checker) advise(conflict Conflict, name string) string {
 		return fmt.Sprintf("stop it, %s, and run `covey node replace %s NEW`", joinEmpty, conflict.Node)
 	case main == 0 && c.isIndispensable(conflict.Outsider):
 		return "some shards cannot work without that disk, so reattach the current one, or " + acceptOlder
-	case conflict.Outsider == 0, main == 0 && conflict.Outsider != c.self && !c.hasQuorumWithout(conflict.Node):
+	case conflict.Outsider == c.self && conflict.Kind == Older && main != c.self:
+		return "the cluster has continued from that disk, so stop this node and run `covey cluster rejoin` here to add its mail"
+	case conflict.Outsider == 0, main == 0 && c.Err() == nil && !c.hasQuorumWithout(conflict.Node):
 		return "start all other nodes, and run `covey cluster rejoin` on the node that remains outside the majority; if no majority forms, " + acceptOlder
 	}
 	name = "node " + name
@@ -89,6 +91,9 @@ func (c *Checker) advise(conflict Conflict, name string) string {
 	}
 	if conflict.Outsider == main {
 		return fmt.Sprintf("stop %s, run `covey cluster takeover` on the standby, and then run `covey cluster rejoin` on %[1]s", name)
+	}
+	if conflict.Outsider == c.self {
+		return "stop this node and run `covey cluster rejoin` here"
 	}
 	return fmt.Sprintf("stop %s, and run `covey cluster rejoin` on it", name)
 }

@@ -107,7 +107,10 @@ func (m *merge) findFork(ctx context.Context, id covey.ShardID) (bounds, error) 
 		return bounds{}, err
 	}
 	found, end, certain := m.estimate(id, state)
-	if certain || slices.Contains(c.Lost, id) {
+	// A node that never compared histories with this one may have appended this log to another, so that
+	// even equal ends prove nothing about earlier entries.
+	spliceable := !c.own.shared && !c.Same && !c.Survivor && end > 0
+	if certain && !spliceable || slices.Contains(c.Lost, id) {
 		return found, nil
 	}
 	proved, err := m.compareLogs(ctx, id, end)

@@ -36,7 +36,7 @@ type Takeover struct {
 	// Ends is indexed by shard ID, and includes the directory. Use End to read it.
 	Ends []LogEnd `json:"-"`
 
-	// Seen lists the starts of the excluded nodes that the survivors had seen. If there are many, only
+	// Seen lists the starts that the survivors had seen, including their own. If there are many, only
 	// the latest of each node are stored.
 	Seen []NodeStart `json:"-"`
 }

@@ -29,7 +29,7 @@ type historySchedule struct {
 // each repair, no acknowledged message is missing, duplicated or back from deletion, and no UID has named
 // two messages under the current UIDVALIDITY. Every third seed has three nodes, and the others a pair.
 func TestHistorySchedules(t *testing.T) {
-	for _, seed := range scheduleSeeds(t, 1, 2, 3) {
+	for _, seed := range scheduleSeeds(t, 1, 3, 32) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			if *schedules != 0 {
 				t.Parallel()

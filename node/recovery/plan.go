@@ -44,7 +44,7 @@ type Report struct {
 	Paired    bool `json:"paired,omitempty"`
 	Permanent bool `json:"permanent,omitempty"` // a permanent standby
 
-	// Seen lists the starts of other nodes that the node has seen.
+	// Seen lists the starts that the node has seen, including its own.
 	Seen []directory.NodeStart `json:"seen,omitempty"`
 }
 
@@ -78,7 +78,7 @@ type Plan struct {
 	// plans from versions without standbys.
 	Ends []directory.LogEnd `json:"ends,omitempty"`
 
-	// Seen lists the starts of the excluded nodes that a survivor has seen.
+	// Seen lists the starts that a survivor has seen.
 	Seen []directory.NodeStart `json:"seen,omitempty"`
 }
 

@@ -30,7 +30,7 @@ func (p *Plan) UpdateEnds(self covey.NodeID, log *seglog.Log) error {
 	return nil
 }
 
-// seenStarts returns the latest starts of other nodes that this node has seen.
+// seenStarts returns the latest starts that this node has seen, including its own.
 func (a *Agent) seenStarts() (starts []directory.NodeStart) {
 	const maxStarts = 1000 // a report must fit in a join call
 	r, err := lineage.Load(a.cfg.Folder)
@@ -38,6 +38,7 @@ func (a *Agent) seenStarts() (starts []directory.NodeStart) {
 		a.cfg.Logger.Warn("cannot read which starts of other nodes this node has seen", "err", err)
 		return nil
 	}
+	r.Seen[r.Node] = r.Marks() // a survivor may be reverted to before the recovery
 	for _, node := range slices.Sorted(maps.Keys(r.Seen)) {
 		marks := r.Seen[node]
 		keep := min(len(marks), maxStarts/len(r.Seen))
@@ -48,11 +49,11 @@ func (a *Agent) seenStarts() (starts []directory.NodeStart) {
 	return starts
 }
 
-// seenStarts returns the starts of the excluded nodes that any survivor has seen.
+// seenStarts returns the starts that any survivor has seen.
 func (all reports) seenStarts() (starts []directory.NodeStart) {
 	for _, node := range slices.Sorted(maps.Keys(all)) {
 		for _, s := range all[node].Seen {
-			if _, survives := all[s.Node]; !survives && !slices.Contains(starts, s) {
+			if !slices.Contains(starts, s) {
 				starts = append(starts, s)
 			}
 		}

@@ -26,7 +26,7 @@ func historyBugs() []Bug {
 			skip(rejoin+"fork.go", "func (b bounds) ageOf(index uint64) age {", "beforeFork"),
 		}},
 		{"early-fork", "a rejoin takes shared mail for new mail", []edit{
-			before(rejoin+"fork.go", "\tcase index <= b.Low:", "\tcase true:\n\t\treturn afterFork"),
+			skip(rejoin+"plan.go", "func (m *merge) fork(id covey.ShardID) bounds {", "bounds{}"),
 		}},
 		{"no-renewal", "a rejoin keeps a UIDVALIDITY that both sides have used", []edit{
 			{file: rejoin + "server.go", old: "d.BeginRenewal(ctx)", new: "nil"},

@@ -51,11 +51,16 @@ func (a *Agent) ignored(req admin.RecoverRequest) (ids []covey.NodeID) {
 	return ids
 }
 
-// checkLastResort lets a rolled-back node take over if the node with the newer disk is lost too.
-func checkLastResort(all reports, newer covey.NodeID, force bool) error {
-	if _, responds := all[newer]; responds || !force {
+// checkLastResort lets a rolled-back node take over if the other nodes are lost.
+func (a *Agent) checkLastResort(all reports, newer covey.NodeID, force bool) error {
+	for id, r := range all {
+		if id != a.cfg.Folder.ID && (id == newer || !r.Permanent) {
+			return covey.Errorf(covey.Denied, "refusing to take over: the disk of this node was rolled back, and node %s responds; see covey status there", id)
+		}
+	}
+	if !force {
 		return covey.Errorf(covey.Denied, "refusing to take over: the disk of this node was rolled back, and node %s has newer mail; "+
-			"see covey status there, or if that node is permanently lost, add --force", newer)
+			"see covey status there, or if all other nodes are permanently lost, add --force", newer)
 	}
 	return nil
 }
@@ -63,7 +68,7 @@ func checkLastResort(all reports, newer covey.NodeID, force bool) error {
 // checkMainIsLost refuses unless this node is a standby, and the nodes that it copies do not respond.
 func (a *Agent) checkMainIsLost(all reports, force bool) error {
 	if r, err := lineage.Load(a.cfg.Folder); err == nil && r.RolledBack != 0 {
-		return checkLastResort(all, r.RolledBack, force)
+		return a.checkLastResort(all, r.RolledBack, force)
 	}
 	roles := a.cfg.Directory.Standbys()
 	self, pair := a.cfg.Folder.ID, roles.Pair

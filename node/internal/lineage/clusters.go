@@ -130,7 +130,7 @@ func (c *Checker) overrule(ctx context.Context, successor string, survivors []co
 	switch {
 	case kind != "":
 		return kind
-	case slices.ContainsFunc(remaining, func(id covey.NodeID) bool { return c.answersHere(ctx, id) }):
+	case c.wereCopies(ctx, successor, remaining):
 		kind = Copy
 	case len(remaining) == 0, c.outvotes(remaining):
 		kind = Successor
@@ -144,15 +144,22 @@ func (c *Checker) overrule(ctx context.Context, successor string, survivors []co
 	return kind
 }
 
-// answersHere reports whether another node is running in this cluster.
-func (c *Checker) answersHere(ctx context.Context, id covey.NodeID) bool {
-	addr, known := c.cfg.Addr(id)
-	if !known || id == c.self {
-		return false
+// wereCopies reports whether a survivor of a recovery is still running in this cluster, and none is
+// running in the successor at its own address.
+func (c *Checker) wereCopies(ctx context.Context, successor string, survivors []covey.NodeID) (here bool) {
+	for _, id := range survivors {
+		addr, known := c.cfg.Addr(id)
+		if !known || id == c.self {
+			continue
+		}
+		// The caller's timeout must not count as silence.
+		_, from, _ := c.call(context.WithoutCancel(ctx), addr, c.compose(0)) // the certificate is enough
+		if from.Node == id && from.Cluster.String() == successor {
+			return false
+		}
+		here = here || from.Node == id && from.Cluster == c.cfg.Net.Cluster()
 	}
-	// The caller's timeout must not count as silence.
-	_, from, _ := c.call(context.WithoutCancel(ctx), addr, c.compose(0)) // the certificate is enough
-	return from.Node == id && from.Cluster == c.cfg.Net.Cluster()
+	return here
 }
 
 // outvotes reports whether this node is serving in a majority that the survivors of a recovery have

@@ -169,6 +169,9 @@ func (c *Checker) compose(to covey.NodeID) *message {
 	defer c.mu.Unlock()
 	m.Marks = c.record.Marks()
 	m.Claim.Seen = c.record.Seen[to]
+	if n := len(m.Claim.Seen); n > 0 && slices.Contains(c.record.Retracted, to) {
+		m.Claim.Seen = m.Claim.Seen[:n-1]
+	}
 	return m
 }
 
@@ -247,6 +250,7 @@ func (c *Checker) pass(other covey.NodeID, marks []Mark) error {
 		c.passed[other] = time.Now()
 		_, changed := r.Conflicts[other]
 		delete(r.Conflicts, other)
+		r.Retracted = slices.DeleteFunc(r.Retracted, func(id covey.NodeID) bool { return id == other })
 		if marks != nil && !slices.Equal(r.Seen[other], marks) {
 			r.Seen[other] = marks
 			changed = true
@@ -259,14 +263,15 @@ func (c *Checker) pass(other covey.NodeID, marks []Mark) error {
 	return nil
 }
 
-// retractPass forgets a start that passed this node's check before another node proved the rollback.
-// The node's current disk lacks that start, and would be rejected in turn.
+// retractPass stops requiring a start that passed this node's check before the rollback was proved. The
+// node's current disk lacks that start, and would be rejected in turn. It stays in Seen for the rejoin,
+// because a snapshot with memory continues a start that really was shared.
 func (c *Checker) retractPass(other covey.NodeID, marks []Mark) {
 	c.update(func(r *Record) bool {
-		if len(marks) < 2 || !slices.Equal(r.Seen[other], marks) {
+		if len(marks) < 2 || !slices.Equal(r.Seen[other], marks) || slices.Contains(r.Retracted, other) {
 			return false
 		}
-		r.Seen[other] = marks[:len(marks)-1]
+		r.Retracted = append(r.Retracted, other)
 		return true
 	})
 }
@@ -289,7 +294,9 @@ func (c *Checker) metOlderVersion(from peer.Remote, addr string, own *claim, rep
 	proved := c.record.Conflicts[from.Node].Kind == Older
 	c.mu.Unlock()
 	// A main node of that version keeps counting, so a higher stamp does not undo a proof.
-	stale := !from.Stamp.Follows(own.Stamp) || proved && from.Stamp != own.Stamp
+	isMain := slices.Equal(c.engine.voters(), []covey.NodeID{from.Node})
+	canCount := isMain || c.engine.Directory.Standbys().Has(from.Node) // its disk may be from before a switch
+	stale := !from.Stamp.Follows(own.Stamp) || proved && canCount && from.Stamp != own.Stamp
 	switch {
 	case strings.Contains(reply.Error(), staleStampText):
 		conflict.Kind = Newer

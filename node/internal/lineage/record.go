@@ -60,6 +60,9 @@ type Record struct {
 	Starts []Start                 `json:"starts"` // oldest first
 	Seen   map[covey.NodeID][]Mark `json:"seen"`   // each node's starts, as of the last check that it passed
 
+	// Retracted lists the nodes whose last start in Seen may have been on a rolled-back disk.
+	Retracted []covey.NodeID `json:"retracted,omitempty"`
+
 	// RolledBack names the node that has proved that this disk was rolled back, or is 0.
 	RolledBack covey.NodeID `json:"rolled_back,omitempty"`
 	Stopped    bool         `json:"stopped,omitempty"` // it was a sole voter then, so it must not even start

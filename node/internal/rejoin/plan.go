@@ -107,9 +107,10 @@ func (m *merge) findFork(ctx context.Context, id covey.ShardID) (bounds, error) 
 		return bounds{}, err
 	}
 	found, end, certain := m.estimate(id, state)
-	// A node that never compared histories with this one may have appended this log to another, so that
-	// even equal ends prove nothing about earlier entries.
-	spliceable := !c.own.shared && !c.Same && !c.Survivor && end > 0
+	// Before starts were recorded, the other node may have appended this log to another, so that even
+	// equal ends prove nothing about earlier entries.
+	alwaysChecked := c.own.shared && c.self.Starts[0].Boot == 1
+	spliceable := !alwaysChecked && !c.Same && !c.Survivor && end > 0
 	if certain && !spliceable || slices.Contains(c.Lost, id) {
 		return found, nil
 	}
@@ -119,7 +120,7 @@ func (m *merge) findFork(ctx context.Context, id covey.ShardID) (bounds, error) 
 	}
 	found = found.within(proved)
 	confirmed := proved.settled(state.LastIndex) || found.Low == end && !c.own.rolledBack
-	if id == covey.DirectoryShard || c.own.shared && confirmed {
+	if id == covey.DirectoryShard || c.own.shared && confirmed && !spliceable {
 		return found, nil
 	}
 	if _, err = m.old.Open(ctx, id); err == nil {

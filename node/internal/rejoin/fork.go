@@ -85,6 +85,15 @@ func (p past) estimate(id covey.ShardID, end uint64, disagrees bool) bounds {
 	return bounds{end, end}
 }
 
+// withoutIdleStarts drops the unseen starts if a shard's log, which ends at last, has not changed since,
+// as when an excluded node refused to start. Their commit index may lag, and would put shared mail in doubt.
+func (p past) withoutIdleStarts(id covey.ShardID, last uint64) past {
+	if !slices.ContainsFunc(p.unseen, func(s lineage.Start) bool { return s.Accepted || s.Logs[id].Last != last }) {
+		p.unseen = nil
+	}
+	return p
+}
+
 // wasSole reports whether the node was a shard's only voter at an unseen start.
 func (p past) wasSole(id covey.ShardID) bool {
 	return slices.ContainsFunc(p.unseen, func(s lineage.Start) bool { return s.Logs[id].Sole })

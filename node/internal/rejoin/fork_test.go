@@ -75,3 +75,13 @@ func TestOneRun(t *testing.T) {
 		}
 	}
 }
+
+// A follower was killed before it had stored its commit index, and was started once more after its exclusion.
+func TestIdleStartPutsNothingInDoubt(t *testing.T) {
+	p := past{shared: true, unseen: []lineage.Start{{Logs: map[covey.ShardID]lineage.Position{1: {Last: 10, Commit: 8}}}}}
+	for last, want := range map[uint64]age{10: beforeFork, 11: inDoubt} {
+		if got := p.withoutIdleStarts(1, last).estimate(1, 12, false).ageOf(9); got != want {
+			t.Errorf("log ends at %d: got age %d, want %d", last, got, want)
+		}
+	}
+}

@@ -160,7 +160,11 @@ func (m *merge) estimate(id covey.ShardID, state replica.LogState) (found bounds
 	}
 	tooShort := sole && state.LastIndex < recorded.Index
 	end = fork(log, recorded)
-	return own.estimate(id, end, end == recorded.Index && (tooShort || contradicts(log, recorded))), end, false
+	disagrees := end == recorded.Index && (tooShort || contradicts(log, recorded))
+	if passive && !own.rolledBack && !disagrees {
+		own = own.withoutIdleStarts(id, state.LastIndex)
+	}
+	return own.estimate(id, end, disagrees), end, false
 }
 
 // contradicts reports whether a log has an older term or another command at a recorded end.

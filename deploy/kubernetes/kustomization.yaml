@@ -4,7 +4,7 @@
 #   kubectl apply -k deploy/kubernetes
 #   kubectl exec covey-0 -- /covey status
 #
-# See docs/guides/containers.md for details. Set "images" below to the image that you pushed, and
+# See docs/guides/kubernetes.md for details. Set "images" below to the image that you pushed, and
 # DOMAIN in statefulset.yaml.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

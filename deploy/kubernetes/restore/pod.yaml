@@ -1,5 +1,5 @@
 # Restores a backup into the first pod's volume, before the StatefulSet is created. Set the image
-# and the bucket below. See docs/guides/containers.md.
+# and the bucket below. See docs/guides/kubernetes.md.
 apiVersion: v1
 kind: Pod
 metadata:

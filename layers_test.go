@@ -85,6 +85,7 @@ var layers = map[string]int{
 	"node/retention":           9,
 	"node/cluster":             9,
 	"node/recovery":            9,
+	"internal/setupfile":       10,
 	"node/internal/peers":      10,
 	"node/internal/dnscheck":   11,
 	"node/internal/undelete":   11,
@@ -94,6 +95,7 @@ var layers = map[string]int{
 	"node/internal/invite":     11,
 	"node/internal/importjob":  11,
 	"node/control":             12,
+	"node/internal/setup":      13,
 	"console/api":              13,
 	"console":                  14,
 	"node":                     15,
@@ -186,7 +188,11 @@ func checkEdge(t *testing.T, path, from string, height int, name string) {
 // eachGoFile calls fn for every Go file of the module, by its path from the root.
 func eachGoFile(t *testing.T, fn func(path string)) {
 	t.Helper()
-	eachFile(t, ".go", fn)
+	eachFile(t, ".go", func(path string) {
+		if !strings.HasPrefix(path, "deploy/helm/") { // a separate module, which no node links
+			fn(path)
+		}
+	})
 }
 
 // eachFile calls fn for every file of the module with that ending.

@@ -5,7 +5,7 @@ metadata:
   labels: {app.kubernetes.io/name: covey}
 spec:
   serviceName: covey-nodes
-  replicas: 3
+  replicas: 3 # kustomization.yaml overrides this; change it there
   # Start all pods together. A node creates the cluster only after the others have
   # confirmed that they do not already belong to one.
   podManagementPolicy: Parallel
@@ -56,6 +56,11 @@ spec:
             # - {name: COVEY_TLS_ACME, value: "true"}
             # Use a host name, because a restarted pod may get a different IP address.
             - {name: COVEY_NODE_ADVERTISE, value: $(POD).covey-nodes}
+            # A pod that has lost its volume replaces the member that had its name.
+            - {name: COVEY_NODE_STABLE_NAME, value: "true"}
+            # Kubernetes 1.35 and later copy this label from the host. Without it, the zone is empty.
+            - name: COVEY_NODE_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             # Keep serving until the Service has stopped routing clients to this pod.
             - {name: COVEY_NODE_DRAIN, value: 5s}
             - {name: COVEY_CLUSTER_INIT, value: "true"}
@@ -63,6 +68,8 @@ spec:
             # find each other even if every pod's address changes.
             - {name: COVEY_CLUSTER_JOIN, value: "covey-0.covey-nodes:7947,covey-1.covey-nodes:7947,covey-2.covey-nodes:7947"}
             - {name: COVEY_CLUSTER_SECRET_FILE, value: /secret/cluster.secret}
+            # Only a new cluster applies this file.
+            - {name: COVEY_CLUSTER_SETUP_FILE, value: /setup/setup.toml}
             # The probes connect from outside the pod.
             - {name: COVEY_LISTEN_METRICS, value: ":9925"}
             # Webmail.
@@ -85,8 +92,7 @@ spec:
             - {name: gossip-tcp, containerPort: 7946}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
             - {name: peer, containerPort: 7947}
-          # Allow half an hour to start: a node may be waiting for its peers or
-          # recovering a large log after a crash.
+          # Older images do not respond while they wait for peers or recover a large log.
           startupProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 5
@@ -96,8 +102,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # The disruption budget counts ready pods, so a pod is ready only if its replicas are current.
           readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
+            httpGet: {path: "/readyz?replicas", port: metrics}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2 # within the 5 s of COVEY_NODE_DRAIN
@@ -111,11 +118,14 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/covey}
             - {name: secret, mountPath: /secret, readOnly: true}
+            - {name: setup, mountPath: /setup, readOnly: true}
             # For imports and exports of files, uncomment this and its volume below.
             # - {name: transfer, mountPath: /transfer}
       volumes:
         - name: secret
           secret: {secretName: covey, defaultMode: 0440}
+        - name: setup
+          configMap: {name: covey-setup}
         # - {name: transfer, persistentVolumeClaim: {claimName: covey-transfer}} # ReadWriteMany
   volumeClaimTemplates:
     - metadata:

@@ -18,7 +18,7 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 	}
 	describeDeliver(parser.Model)
 	var files []string
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "deploy/*.*", "deploy/kubernetes/*", "deploy/systemd/*", "Dockerfile"} {
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "deploy/*.*", "deploy/kubernetes/*", "deploy/helm/covey/*", "deploy/helm/covey/templates/*", "deploy/systemd/*", "Dockerfile"} {
 		list, err := filepath.Glob(filepath.Join("../..", pattern))
 		if err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ metadata:
     helm.sh/hook: {{ .hooks }}
     # A failed Job stays until the next attempt, because its log has the reason.
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
   activeDeadlineSeconds: {{ add (int $values.check.waitSeconds) 120 }}

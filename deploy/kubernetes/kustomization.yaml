@@ -1,7 +1,7 @@
 # A three-node Covey cluster:
 #
 #   covey secret new deploy/kubernetes/cluster.secret
-#   openssl rand -base64 18 > deploy/kubernetes/operator.password
+#   covey secret password deploy/kubernetes/operator.password
 #   kubectl apply -k deploy/kubernetes
 #   kubectl exec covey-0 -- /covey status
 #

@@ -109,7 +109,8 @@ func (s *State) beginDump() (*dumper, *DumpHead, error) {
 // clusterLocalText reports whether a text describes a passing state of this cluster, which a
 // restored cluster must not inherit.
 func clusterLocalText(name string) bool {
-	return name == holdText || name == growthText || strings.HasPrefix(name, "standby.") || strings.HasPrefix(name, "rebalance.") || strings.HasPrefix(name, "recovery")
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	return name == holdText || name == growthText || slices.ContainsFunc([]string{"standby.", "rebalance.", "recovery", "setup."}, hasPrefix)
 }
 
 func (d *dumper) end() {

@@ -2,11 +2,13 @@ package directory
 
 import (
 	"context"
+	"errors"
 	"maps"
 
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/dryrun"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -30,7 +32,11 @@ func (s *Service) SetText(ctx context.Context, name, value string) error {
 	if name == "" || len(name) > maxTextName || len(value) > MaxText {
 		return covey.Errorf(covey.Invalid, "invalid configuration text %.64q: %d bytes, limit %d", name, len(value), MaxText)
 	}
-	return s.submit(ctx, SetText{Name: name, Value: value})
+	err := s.submit(ctx, SetText{Name: name, Value: value})
+	if errors.Is(err, dryrun.ErrValid) && s.Text(name) == value {
+		return dryrun.ErrUnchanged
+	}
+	return err
 }
 
 // errLevelTooLow returns the error for a command that some members do not support yet.

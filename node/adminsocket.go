@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -22,10 +23,13 @@ func (n *Node) startAdmin(context.Context) error {
 		return err
 	}
 	recorder := n.startStats()
+	firstSetup := n.newFirstSetup()
 	n.control = control.New(control.Config{
 		Stats: recorder, Settings: n.cfg.Host(), OutboundRecipients: n.cfg.Limits.OutboundRecipients, SendUsage: n.sendLimits.Usage,
-		Warnings: func() []admin.Finding { return append(n.scannerWarnings(), n.blocklistWarnings()...) },
-		Junk:     n.engine.junk, Delivery: n.delivery,
+		Warnings: func() []admin.Finding {
+			return slices.Concat(n.scannerWarnings(), n.blocklistWarnings(), firstSetup.Warnings())
+		},
+		Junk: n.engine.junk, Delivery: n.delivery,
 		Folder: n.dataDir, Links: n.links, Member: n.member, Host: e.host, Replicas: e.replicas, Log: e.log, Directory: e.directory, Table: n.table,
 		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.mailLog, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
 		ReleaseStalled: n.outbound.ReleaseStalled, Spam: e.spam,
@@ -47,14 +51,15 @@ func (n *Node) startAdmin(context.Context) error {
 	n.background.Go(func() { n.control.FinishRemovals(n.work) })
 	n.background.Go(func() { n.control.WatchClocks(n.work) })
 	n.background.Go(func() { backups.Run(n.work, ctxtime.Tick(n.work, time.Second)) })
+	applier := n.newApplier(backups)
+	n.background.Go(func() { firstSetup.Run(n.work, applier) })
 	n.loadNames()
 	n.background.Go(func() { n.runNames(n.work) })
 	l, err := listenPrivate(n.dataDir.Dir, admin.SocketName)
 	if err != nil {
 		return fmt.Errorf("open admin socket: %w", err)
 	}
-	n.servers.log = n.newServerLogger()
-	n.servers.admin = serveHTTP(l, n.control.Handler(), n.servers.log.With("component", "node"))
+	n.servers.admin = serveHTTP(l, applier.Handler(n.control.Handler()), n.servers.log.With("component", "node"))
 	return nil
 }
 

@@ -124,6 +124,9 @@ func (n *Node) bootstrap(ctx context.Context) error {
 	if err := n.adoptTimeZone(ctx); err != nil {
 		return err
 	}
+	if err := n.markSetupPending(ctx); err != nil {
+		return err
+	}
 	return n.dataDir.Founded()
 }
 

@@ -44,6 +44,10 @@ type Config struct {
 	// --time-zone` accepts it. If it is nil, that is UTC.
 	HostTimeZone func() (string, error) `toml:"-"`
 
+	// Getenv returns the AWS variables for the backup destination in [cluster] setup_file. If it is
+	// nil, none is set.
+	Getenv func(name string) string `toml:"-"`
+
 	// Sidecar is never called.
 	//
 	// Deprecated: The node answers all MTA lookups itself.
@@ -201,6 +205,7 @@ type ClusterConfig struct {
 	Replicas     int      `toml:"replicas"`      // Replicas of each mailbox shard: 1, 3 or 5. A cluster with too few nodes uses fewer.
 	Shards       int      `toml:"shards"`        // Number of mailbox shards of a new cluster. To add shards later, use covey cluster set.
 	RebuildAfter Duration `toml:"rebuild_after"` // How long a node can be down before its replicas are rebuilt on other nodes.
+	SetupFile    string   `toml:"setup_file"`    // File in the format of covey apply, which is applied once if this node founds a new cluster. Give all nodes the same file, so that another can finish that.
 
 	// Set only while restoring all nodes from backups. Accepts outdated disks and delays elections
 	// until every node has reported its copy.

@@ -13,6 +13,7 @@ import (
 type backupKeyCmd struct {
 	dataFlags
 	KeyFile string `help:"Print the key in this file (default: the key stored by covey backup set)." placeholder:"FILE"`
+	New     bool   `help:"Generate a key for a new repository, as the key_file of covey apply. With --key-file, also store it in that file, which must not exist."`
 }
 
 // Help implements kong.HelpProvider.
@@ -40,6 +41,12 @@ func (c *backupKeyCmd) Run(ctx context.Context, io stdio) error {
 }
 
 func (c *backupKeyCmd) key(ctx context.Context, io stdio) (*backup.Key, error) {
+	if c.New && (c.KeyFile == "" || c.KeyFile == "-") {
+		return backup.NewKey()
+	}
+	if c.New {
+		return backup.CreateKey(c.KeyFile)
+	}
 	if c.KeyFile != "" {
 		return readKeyFile(io, c.KeyFile)
 	}

@@ -32,6 +32,7 @@ type commands struct {
 	Demo    demoCmd    `cmd:"" help:"Run a temporary node on unprivileged ports, with sample accounts."`
 	Init    initCmd    `cmd:"" help:"Set up a new server: write the configuration, create a domain and an account, and print the DNS records."`
 	Serve   serveCmd   `cmd:"" help:"Run a node."`
+	Apply   applyCmd   `cmd:"" help:"Create the domains, accounts, aliases, roles, settings and backup schedule that a file declares."`
 	Domain  domainCmd  `cmd:"" help:"Manage domains."`
 	User    userCmd    `cmd:"" help:"Manage accounts."`
 	Export  exportCmd  `cmd:"" help:"Write an account's mail to a Maildir or to mbox files."`

@@ -20,6 +20,8 @@ type secretCmd struct {
 	Rotate secretRotateCmd `cmd:"" help:"Replace the cluster secret without downtime. All nodes must be running."`
 	List   secretListCmd   `cmd:"" help:"Show the fingerprints of the secrets that each node uses."`
 
+	Password secretPasswordCmd `cmd:"" help:"Create a file with a random password, as the password_file of covey apply."`
+
 	Restore secretRestoreCmd `cmd:"" help:"Create a secret file from a backup, for a restored cluster that keeps its secret outside the data directory."`
 }
 

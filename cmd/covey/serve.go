@@ -72,6 +72,7 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 	}
 	cfg.Version = programVersion()
 	cfg.Files, cfg.HostTimeZone = openFiles(), hostTimeZone
+	cfg.Getenv = os.Getenv
 	cfg.Limits.Memory = cfg.Limits.MemoryLimit()
 	defer limitHeap(cfg.Limits.Memory)()
 	// Log to standard error, so that standard output has only the lines that scripts wait for.

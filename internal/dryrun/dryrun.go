@@ -6,10 +6,14 @@ package dryrun
 import (
 	"context"
 	"errors"
+	"fmt"
 )
 
 // ErrValid is returned in place of proposing a command, so that the caller takes no further steps.
 var ErrValid = errors.New("dry run: the change is valid")
+
+// ErrUnchanged is the ErrValid of a change that is known to have no effect.
+var ErrUnchanged = fmt.Errorf("%w, but has no effect", ErrValid)
 
 type key struct{}
 

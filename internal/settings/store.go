@@ -63,6 +63,27 @@ func (s Store) Validate(ctx context.Context, r admin.Settings) error {
 	return s.apply(dryrun.With(ctx), ValuesOf(r))
 }
 
+// WouldChange validates r, and reports whether Update would change anything. Unlike a comparison with
+// Current, it allows for values that are stored in another form, such as a host name in upper case.
+func (s Store) WouldChange(ctx context.Context, r admin.Settings) (bool, error) {
+	if err := s.Validate(ctx, r); err != nil {
+		return false, err
+	}
+	values := ValuesOf(r)
+	var batch directory.SetSettings
+	for _, setting := range s.settings(&batch) {
+		value, ok := values[setting.Field()]
+		if !ok || bytes.Equal(value, setting.store.get()) {
+			continue
+		}
+		err := setting.store.set(dryrun.With(ctx), value)
+		if err != nil && !errors.Is(err, dryrun.ErrUnchanged) {
+			return true, nil
+		}
+	}
+	return batch != directory.SetSettings{}, nil
+}
+
 func (s Store) apply(ctx context.Context, v Values) error {
 	var batch directory.SetSettings
 	list := s.settings(&batch)

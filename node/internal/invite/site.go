@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/autoconfig"
+	"github.com/covey-mail/covey/node/admin"
 )
 
 // A site is where links lead to. It never depends on a request, whose Host header the client controls.
@@ -31,6 +32,19 @@ func (s *Service) site(ctx context.Context) (site, error) {
 		nodes = append(nodes, s.cfg.All(ctx)...)
 	}
 	return siteOf(nodes, s.dir.ClientHostname())
+}
+
+// CheckSite returns the error with which Invite would reject r for lack of a webmail address, if the
+// cluster has these nodes and no webmail URL.
+func CheckSite(nodes []autoconfig.Settings, r admin.InviteRequest) error {
+	if len(nodes) == 0 {
+		nodes = []autoconfig.Settings{{}}
+	}
+	at, err := siteOf(nodes, "")
+	if err == nil && at.localOnly && r.To != "" {
+		return covey.Errorf(covey.Conflict, "%s", localOnlyText)
+	}
+	return err
 }
 
 // siteOf returns the site of the first node that serves HTTPS. Without TLS, a node accepts passwords only

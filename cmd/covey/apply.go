@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/node/backups"
+)
+
+type applyCmd struct {
+	dataFlags
+	File       string `arg:"" help:"TOML file, or - for standard input. Relative paths in it start from its directory."`
+	DryRun     bool   `help:"Print the differences, and change nothing."`
+	GrantRoles bool   `help:"Also give a new role to accounts that already exist. Check first that their addresses have not changed owners."`
+}
+
+// Help implements kong.HelpProvider.
+func (applyCmd) Help() string {
+	return `It creates what is missing and sets the fields that the file names. It never deletes anything, resets a password, resumes paused backups or generates a backup key. An invalid file changes nothing. Differences that are left as they are cause a warning, but exit status 0. An example:
+
+	[settings]  # as in covey cluster set, with underscores
+	client_hostname = "mail.example.org"
+
+	[[domain]]
+	name = "example.org"
+
+	[[account]]  # also: name, quota, disabled, domains, invite, invite_to
+	address = "admin@example.org"
+	password_file = "admin.password"  # a password or a hash
+	role = "operator"
+
+	[[alias]]  # also: list, members_only
+	address = "postmaster@example.org"
+	targets = ["admin@example.org"]
+
+	[backup]  # also: at, keep, s3_endpoint
+	to = "/var/backups/covey"
+	key_file = "backup.key"
+	every = "1h"
+
+To apply a file once to a new cluster, name it in [cluster] setup_file. See docs/guides/apply.md.`
+}
+
+// Run reads the file with this user's permissions, and has the node plan and make the changes.
+func (c *applyCmd) Run(ctx context.Context, io stdio) error {
+	doc, err := c.read(io)
+	if err != nil {
+		return err
+	}
+	req := setupfile.Request{Document: doc, DryRun: c.DryRun, GrantRoles: c.GrantRoles}
+	if err := c.createBackupDir(ctx, req); err != nil {
+		return err
+	}
+	result, err := call(ctx, c.dataFlags, setupfile.Apply, req)
+	if err != nil {
+		return err
+	}
+	if err := c.print(io, result); err != nil {
+		return err
+	}
+	if result.Error != "" {
+		return fmt.Errorf("%s; fix the cause and repeat the command", result.Error)
+	}
+	return nil
+}
+
+func (c *applyCmd) read(io stdio) (setupfile.Document, error) {
+	text, err := io.readBytes(c.File, setupfile.MaxSize)
+	if err != nil {
+		return setupfile.Document{}, err
+	}
+	source := setupfile.Source{Name: c.File, Dir: filepath.Dir(c.File), ReadFile: io.readBytes, Getenv: os.Getenv}
+	if c.File == "-" {
+		source.Name = "standard input"
+		if len(text) == 0 {
+			return setupfile.Document{}, errors.New("standard input is empty; docker and kubectl pass it on only with -i")
+		}
+	}
+	return source.Parse(text)
+}
+
+// createBackupDir creates a missing destination for the node, which may not be allowed to do that itself.
+func (c *applyCmd) createBackupDir(ctx context.Context, req setupfile.Request) error {
+	b := req.Document.Backup
+	if req.DryRun || b == nil || !b.Target.IsSet() {
+		return nil
+	}
+	dir := b.Target.Value.Destination
+	if backups.IsS3(dir) || exists(dir) {
+		return nil
+	}
+	req.DryRun = true
+	plan, err := call(ctx, c.dataFlags, setupfile.Apply, req)
+	if err != nil || !plan.Changed || plan.Changes[len(plan.Changes)-1].Kind != setupfile.KindBackup {
+		return err
+	}
+	data, err := c.dir()
+	if err != nil {
+		return err
+	}
+	return createForNode(dir, data)
+}
+
+func (c *applyCmd) print(io stdio, result setupfile.Result) error {
+	for _, skip := range result.Skipped {
+		io.warn("%s", c.advice(skip.String()))
+	}
+	if c.JSON {
+		return io.json(result)
+	}
+	for _, change := range result.Changes {
+		fmt.Fprintln(io.out, change)
+		if change.Link != "" {
+			fmt.Fprintf(io.out, "  %s\n", change.Link)
+		}
+	}
+	summary := plural(len(result.Changes), "change")
+	switch {
+	case !result.Changed && result.DryRun:
+		summary = "nothing to change (dry run)"
+	case !result.Changed:
+		summary = "nothing changed"
+	case result.DryRun:
+		summary += " to make (dry run)"
+	default:
+		summary += " made"
+	}
+	_, err := fmt.Fprintln(io.out, summary)
+	return err
+}

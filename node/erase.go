@@ -121,7 +121,7 @@ func (n *Node) unerasedCopies() (skipped []string, err error) {
 			isDatabase := strings.HasPrefix(name, "directory.db") || dir != n.dataDir.Path() && strings.Contains(name, ".db")
 			switch {
 			case strings.HasPrefix(name, "before-rejoin-"):
-				skipped = append(skipped, path+" holds this node's mail from before covey cluster rejoin; delete it when you no longer need it")
+				skipped = append(skipped, path+" holds this node's mail from before it rejoined the cluster; delete it when you no longer need it")
 			case isDatabase && !current[path]:
 				skipped = append(skipped, path+" is a copy of a database; erase again when no replica is being transferred, and delete the file if it is still there")
 			}

@@ -163,7 +163,7 @@ func checkPrivate(fsys durable.FS, path, what string) error {
 	}
 	if mode := info.Mode().Perm(); mode&0o027 != 0 {
 		return covey.Errorf(covey.Denied,
-			"%s: %s has mode %04o, so others can read or change it: run chmod 600 %s (in Kubernetes: defaultMode: 0440)",
+			"%s: %s has mode %04o, so others can read or change it: run chmod 600 %s (if it is in a Kubernetes Secret: defaultMode: 0440)",
 			what, path, mode, path)
 	}
 	return nil

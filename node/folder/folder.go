@@ -66,7 +66,8 @@ type Identity struct {
 //	reserve.start   disk space reserved for starting on a full disk
 //	restore.*       marks a directory that covey restore is filling or has filled
 //	rejoin.*        marks a directory in which covey cluster rejoin is replacing or has replaced the node
-//	before-rejoin-* the data directory of the node that it has replaced
+//	reset.incomplete marks one in which a removed node is being replaced; see BeginReset
+//	before-rejoin-* the data directory of the node that either has replaced
 //	admin.sock, lmtp.sock
 //
 // Self may change during startup. After that only the disk stamp changes, and it must be read
@@ -123,7 +124,12 @@ func open(fs durable.FS, dir string, prepare func() error) (*Folder, error) {
 		return nil, err
 	}
 	f := &Folder{FS: fs, Dir: dir, lock: lock}
-	if err = prepare(); err == nil {
+	makePrivate(dir)
+	err = prepare()
+	if err == nil {
+		err = f.finishReset()
+	}
+	if err == nil {
 		err = f.identify()
 	}
 	if err != nil {

@@ -26,6 +26,7 @@ type Rejoin struct {
 	rejoinRecord
 	Finished bool // the data directory has its new identity
 	folder   *Folder
+	marker   string // the file that holds the rejoinRecord
 }
 
 type rejoinRecord struct {
@@ -36,13 +37,15 @@ type rejoinRecord struct {
 }
 
 // BeginRejoin starts a Rejoin. Open rejects the data directory until that has finished.
-func (f *Folder) BeginRejoin(peers []string) error {
+func (f *Folder) BeginRejoin(peers []string) error { return f.newRejoin(peers, rejoiningName).save() }
+
+func (f *Folder) newRejoin(peers []string, marker string) *Rejoin {
 	base := "before-rejoin-" + f.ID.String()
-	r := Rejoin{rejoinRecord: rejoinRecord{Old: base, Peers: peers}, folder: f}
+	r := &Rejoin{rejoinRecord: rejoinRecord{Old: base, Peers: peers}, folder: f, marker: marker}
 	for n := 2; exists(f.FS, r.OldDir()); n++ {
 		r.Old = fmt.Sprintf("%s-%d", base, n)
 	}
-	return r.save()
+	return r
 }
 
 // Rejoining reports whether dir has a Rejoin that has not finished.
@@ -58,18 +61,16 @@ func exists(fs durable.FS, path string) bool {
 
 // OpenRejoin locks a data directory and returns its latest Rejoin.
 func OpenRejoin(fs durable.FS, dir string) (*Rejoin, error) {
-	const maxSize = 1 << 20
 	lock, err := lockDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	r := &Rejoin{folder: &Folder{FS: fs, Dir: dir, lock: lock}}
-	b, err := durable.ReadFile(fs, filepath.Join(dir, rejoiningName), maxSize)
-	if r.Finished = errors.Is(err, os.ErrNotExist); r.Finished {
-		b, err = durable.ReadFile(fs, filepath.Join(dir, rejoinedName), maxSize)
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &r.rejoinRecord)
+	r := &Rejoin{folder: &Folder{FS: fs, Dir: dir, lock: lock}, marker: rejoiningName}
+	err = r.load()
+	r.Finished = errors.Is(err, os.ErrNotExist)
+	if r.Finished {
+		r.marker = rejoinedName
+		err = r.load()
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("read the state of the rejoin in %s: %w", dir, err), lock.Close())
@@ -126,11 +127,7 @@ func (r *Rejoin) SetMerged(needed int64) error {
 // requires SetMerged, which keeps MoveAside from taking the new identity for the old one.
 func (r *Rejoin) Finish() error {
 	f := r.folder
-	if err := f.create(); err != nil {
-		return err
-	}
-	f.Self.Peers = r.Peers
-	if err := f.save(); err != nil {
+	if err := r.createIdentity(); err != nil {
 		return err
 	}
 	if err := f.FS.Rename(f.Path(rejoiningName), f.Path(rejoinedName)); err != nil {
@@ -139,15 +136,33 @@ func (r *Rejoin) Finish() error {
 	return f.FS.SyncDir(f.Dir)
 }
 
+func (r *Rejoin) createIdentity() error {
+	f := r.folder
+	if err := f.create(); err != nil {
+		return err
+	}
+	f.Self.Peers = r.Peers
+	return f.save()
+}
+
 // Close unlocks the data directory.
 func (r *Rejoin) Close() error { return r.folder.Close() }
+
+func (r *Rejoin) load() error {
+	const maxSize = 1 << 20
+	b, err := durable.ReadFile(r.folder.FS, r.folder.Path(r.marker), maxSize)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(b, &r.rejoinRecord)
+}
 
 func (r *Rejoin) save() error {
 	b, err := json.Marshal(r.rejoinRecord)
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(r.folder.FS, r.folder.Path(rejoiningName), append(b, '\n'), 0o600)
+	return durable.WriteFile(r.folder.FS, r.folder.Path(r.marker), append(b, '\n'), 0o600)
 }
 
 // checkNotRejoining returns an error if dir has a Rejoin that has not finished.

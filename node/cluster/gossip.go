@@ -61,22 +61,23 @@ func (l *Links) StartGossip(ctx context.Context, update Gossip) error {
 const addrCheckInterval = 3 * time.Second
 
 // KeepGossip keeps gossip running on this node's current address until ctx ends. The network may
-// come up after the node has started, and the address may change while it runs.
+// come up after the node has started, and the address may change while it runs. An advertised name
+// may still resolve to the address from before a restart.
 func (l *Links) KeepGossip(ctx context.Context) {
 	if l.cfg.alone() {
 		return
 	}
-	for wait := retryInterval; l.gossip.Load() == nil || l.detectsAddr(); {
+	for wait := retryInterval; l.gossip.Load() == nil || l.detectsAddr() || l.advertisesName(); {
 		if !ctxtime.Sleep(ctx, wait) {
 			return
 		}
 		if g := l.gossip.Load(); g != nil {
 			wait = addrCheckInterval
 			me, _ := g.Member(l.cfg.Folder.ID)
-			if !addrChanged(me.Gossip, l.Info().Peer) {
+			if !l.movedFrom(ctx, me.Gossip) {
 				continue
 			}
-			l.log.Info("this node's address has changed", "peer", l.Info().Peer, "before", me.Peer)
+			l.log.Info("this node's address has changed", "peer", l.Info().Peer, "before", me.Gossip)
 			l.gossip.Store(nil)
 			_ = g.Close() // other nodes recognize it by its ID
 		}
@@ -98,6 +99,49 @@ func (l *Links) detectsAddr() bool {
 	return l.cfg.Transport == nil && l.cfg.Advertise == "" && port != 0 && (host == "" || err == nil && ip.IsUnspecified())
 }
 
+// advertisesName reports whether the gossip address comes from resolving [node] advertise.
+func (l *Links) advertisesName() bool {
+	if l.cfg.alone() {
+		return false
+	}
+	_, port, _ := hostport.Split(l.cfg.Gossip[0]) // validated with the configuration
+	_, err := netip.ParseAddr(l.cfg.Advertise)
+	return l.cfg.Transport == nil && l.cfg.Advertise != "" && err != nil && port != 0
+}
+
+// movedFrom reports whether the ip:port that gossip advertises is no longer this node's address.
+func (l *Links) movedFrom(ctx context.Context, gossiped string) bool {
+	if !l.advertisesName() {
+		return addrChanged(gossiped, l.Info().Peer)
+	}
+	old, err := netip.ParseAddrPort(gossiped)
+	if err != nil {
+		return false
+	}
+	ips, err := l.resolve(ctx, l.cfg.Advertise)
+	if err != nil || slices.Contains(ips, old.Addr()) {
+		return false
+	}
+	// While DNS caches expire, responses alternate between the previous and the current address.
+	return isLocalAddr(ips[0]) || !isLocalAddr(old.Addr())
+}
+
+// resolve returns at least one address of a host, with IPv4 addresses first.
+func (l *Links) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	found, err := l.cfg.Lookup(ctx, "ip", host)
+	if err != nil || len(found) == 0 {
+		return nil, fmt.Errorf("look up %s: %w", host, err)
+	}
+	ips := make([]netip.Addr, len(found))
+	for i, ip := range found {
+		ips[i] = ip.Unmap()
+	}
+	slices.SortStableFunc(ips, func(a, b netip.Addr) int { return cmp.Compare(a.BitLen(), b.BitLen()) })
+	return ips, nil
+}
+
 // ownAddr returns the advertised gossip address as ip:port.
 func (l *Links) ownAddr(ctx context.Context) (string, error) {
 	addr := l.Info().Gossip
@@ -105,14 +149,11 @@ func (l *Links) ownAddr(ctx context.Context) (string, error) {
 	if _, parseErr := netip.ParseAddr(host); err != nil || parseErr == nil {
 		return addr, nil // membership.Start reports any error
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	ips, err := l.cfg.Lookup(ctx, "ip", host)
-	if err != nil || len(ips) == 0 {
-		return "", fmt.Errorf("look up %s: %w", host, err)
+	ips, err := l.resolve(ctx, host)
+	if err != nil {
+		return "", err
 	}
-	slices.SortStableFunc(ips, func(a, b netip.Addr) int { return cmp.Compare(a.Unmap().BitLen(), b.Unmap().BitLen()) })
-	return net.JoinHostPort(ips[0].Unmap().String(), port), nil
+	return net.JoinHostPort(ips[0].String(), port), nil
 }
 
 // gossipAt starts gossiping with addr as the advertised address.
@@ -135,6 +176,7 @@ func (l *Links) gossipAt(addr string) error {
 	if err != nil {
 		return fmt.Errorf("[listen] %w", err)
 	}
+	l.gossipStarted.Store(new(time.Now()))
 	l.gossip.Store(g)
 	return nil
 }
@@ -166,7 +208,7 @@ func (l *Links) seeds() (addrs []string) {
 }
 
 // Dead implements reconcile.Gossip. It reports whether a node is considered dead, and since when. A
-// node unknown to gossip counts as dead since this node started. A node running on an outdated disk
+// node unknown to gossip counts as dead since gossip started. A node running on an outdated disk
 // copy counts as dead since it was first rejected.
 func (l *Links) Dead(id covey.NodeID) (since time.Time, dead bool) {
 	if since, refused := l.Refused(id); refused {
@@ -178,7 +220,7 @@ func (l *Links) Dead(id covey.NodeID) (since time.Time, dead bool) {
 	}
 	m, ok := gossip.Member(id)
 	if !ok {
-		return l.started, true
+		return *l.gossipStarted.Load(), true
 	}
 	return m.Since, m.State == membership.Dead || m.State == membership.Left
 }

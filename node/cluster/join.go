@@ -57,6 +57,7 @@ func (l *Links) enter(ctx context.Context) error {
 		if done || err != nil {
 			return err
 		}
+		l.reportWaiting("waiting for other nodes: " + strings.Join(waiting, "; "))
 		if time.Since(lastLogged) >= logInterval {
 			lastLogged = time.Now()
 			l.log.Info("waiting for other nodes", "for", strings.Join(waiting, "; "))
@@ -64,6 +65,12 @@ func (l *Links) enter(ctx context.Context) error {
 		if !ctxtime.Sleep(ctx, retryInterval) {
 			return ctx.Err()
 		}
+	}
+}
+
+func (l *Links) reportWaiting(reason string) {
+	if l.cfg.Waiting != nil {
+		l.cfg.Waiting(reason)
 	}
 }
 

@@ -192,7 +192,10 @@ func (n *Member) Lags() []Lag {
 // Explain describes a lag and its remedy in one line.
 func (n *Member) Explain(l Lag) string {
 	what := fmt.Sprintf("%s: no up-to-date copy on node %s since %s: ", ShardList(l.Shards), l.Node, l.Since.Format(time.DateTime))
+	successor := n.links.successorAdvice(l.Node)
 	switch {
+	case !n.links.Connected(l.Node) && successor != "":
+		return what + successor
 	case !n.links.Connected(l.Node):
 		return what + "it is not responding; start it, or see docs/guides/troubleshooting.md, \"A node is down\""
 	case n.links.DiskFull(l.Node):

@@ -53,6 +53,9 @@ type Config struct {
 	Lookup    func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	Outbound  func(toward string) string // returns the local address used to reach a host, or the Internet
 
+	// Waiting is called with what the node's start is waiting for. It may be nil.
+	Waiting func(reason string)
+
 	Logger  *slog.Logger
 	Metrics *prometheus.Registry
 }
@@ -66,13 +69,13 @@ type Links struct {
 	*peer.Net
 	cfg           Config
 	log           *slog.Logger
-	started       time.Time
 	key           ed25519.PrivateKey
 	secrets       secrets
 	listeners     []net.Listener
 	serving       sync.WaitGroup
 	directory     atomic.Pointer[directory.Service] // nil until SetDirectory
 	gossip        atomic.Pointer[membership.Gossip] // nil while gossip is not running
+	gossipStarted atomic.Pointer[time.Time]         // set before gossip
 	callbacks     Gossip                            // set by StartGossip, like gossipMetrics
 	gossipMetrics *membership.Metrics
 	lineage       *lineage.Checker
@@ -98,7 +101,7 @@ type bootNode struct {
 // only discovery and join requests.
 func Open(cfg Config) (l *Links, err error) {
 	l = &Links{
-		cfg: cfg, log: cfg.Logger.With("component", "node"), started: time.Now(), discovery: newDiscovery(), leaving: make(chan struct{}),
+		cfg: cfg, log: cfg.Logger.With("component", "node"), discovery: newDiscovery(), leaving: make(chan struct{}),
 		boot: make(map[covey.NodeID]bootNode), staleStamps: make(map[covey.NodeID]staleStamp),
 		rejoined: cfg.Folder.Self.Cluster == "" && len(cfg.Folder.Self.Peers) > 0,
 	}

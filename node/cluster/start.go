@@ -72,17 +72,19 @@ func (n *Member) awaitOtherLeaders(ctx context.Context) error {
 
 // awaitDirectory waits until a node that has joined receives the directory.
 func (n *Member) awaitDirectory(ctx context.Context) error {
+	const waiting = "waiting for the directory: a majority of the cluster's nodes must be running"
 	lastLogged := time.Now()
 	for again := false; ; again = true {
 		if _, shards := n.directory.Cluster(); shards > 0 {
 			return nil
 		}
+		n.links.reportWaiting(waiting)
 		if again {
 			n.links.rejoin(ctx)
 		}
 		if time.Since(lastLogged) >= logInterval {
 			lastLogged = time.Now()
-			n.log.Info("waiting for the directory: a majority of the cluster's nodes must be running")
+			n.log.Info(waiting)
 		}
 		select {
 		case <-ctx.Done():

@@ -87,6 +87,8 @@ var layers = map[string]int{
 	"node/recovery":            9,
 	"internal/setupfile":       10,
 	"node/internal/peers":      10,
+	"node/internal/probe":      10,
+	"node/internal/stablename": 10,
 	"node/internal/dnscheck":   11,
 	"node/internal/undelete":   11,
 	"node/internal/mailcopy":   11,

@@ -37,6 +37,9 @@ func (c *Config) validateCluster() error {
 	if err := checkAdvertise(c.Node.Advertise); err != nil {
 		return err
 	}
+	if err := c.validateStableName(); err != nil {
+		return err
+	}
 	if err := c.Listen.validateLinks(); err != nil {
 		return err
 	}

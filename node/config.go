@@ -65,6 +65,11 @@ type NodeConfig struct {
 	Advertise string `toml:"advertise"`
 	Zone      string `toml:"zone"` // Failure zone, such as a rack. A shard's replicas are spread across zones.
 
+	// The name in advertise belongs to one node at a time, as a pod's name does. A new node then
+	// replaces a dead member with the same peer address, and a node that starts after its removal
+	// moves its data aside and joins as a new node.
+	StableName bool `toml:"stable_name"`
+
 	// Join the cluster as a permanent standby, which keeps a copy of all mail but never votes, leads
 	// or delays a delivery. Applies only when the node first joins.
 	Standby bool `toml:"standby"`

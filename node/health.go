@@ -14,7 +14,9 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/serve"
+	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
+	"github.com/covey-mail/covey/node/internal/probe"
 )
 
 // health serves /metrics, /healthz, /readyz, /status.json and, if enabled, pprof. It has no
@@ -24,6 +26,9 @@ type health struct {
 	ready    func() error    // nil if the node can serve clients
 	warnings func() []string // warnings that do not affect readiness
 	debug    bool
+
+	// replicas is the additional check of /readyz?replicas; see probe.Probe.Check.
+	replicas func(context.Context) (warning string, err error)
 
 	// status returns what covey status shows.
 	status func(context.Context) (any, error)
@@ -35,16 +40,7 @@ func (h health) handler() http.Handler {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, "ok")
 	})
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if err := h.ready(); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		fmt.Fprintln(w, "ready")
-		for _, note := range h.warnings() {
-			fmt.Fprintln(w, note)
-		}
-	})
+	mux.HandleFunc("GET /readyz", h.serveReady)
 	mux.HandleFunc("GET /status.json", func(w http.ResponseWriter, r *http.Request) {
 		s, err := h.status(r.Context())
 		if err != nil {
@@ -64,6 +60,38 @@ func (h health) handler() http.Handler {
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	return mux
+}
+
+func (h health) serveReady(w http.ResponseWriter, r *http.Request) {
+	var warning string
+	err := h.ready()
+	if err == nil && r.URL.Query().Has("replicas") {
+		warning, err = h.replicas(r.Context())
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	fmt.Fprintln(w, "ready")
+	if warning != "" {
+		fmt.Fprintln(w, warning)
+	}
+	for _, note := range h.warnings() {
+		fmt.Fprintln(w, note)
+	}
+}
+
+// serveHealth gives the metrics listeners all their routes.
+func (n *Node) serveHealth() {
+	p := probe.New(probe.Config{
+		Self: n.dataDir.ID, Links: n.links, Member: n.member, Host: n.engine.host, Directory: n.engine.directory, Ready: n.readyErr, Logger: n.log,
+	})
+	n.background.Go(func() { p.Run(n.work) })
+	h := health{
+		reg: n.metrics, ready: n.readyErr, replicas: p.Check, warnings: n.warnings, debug: n.cfg.Node.Debug,
+		status: func(ctx context.Context) (any, error) { return n.control.Status(ctx, admin.Empty{}) },
+	}
+	n.startup.started.Store(new(h.handler()))
 }
 
 // readyErr returns nil if this node can serve clients, and otherwise the reason why not.

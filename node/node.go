@@ -55,6 +55,7 @@ type Node struct {
 	services
 	control *control.Server // administrative operations
 	servers servers
+	startup startup
 	lmtp    lmtpAddrs // the nodes' LMTP addresses
 
 	agent      *recovery.Agent
@@ -85,7 +86,8 @@ const drainTimeout = 15 * time.Second
 //  1. Lock the data directory and read the node's identity, before anything writes to it.
 //  2. Allocate the disk reserve, or release it on a full disk so that startup has space.
 //  3. Increment the boot counter, so that delivery IDs never repeat.
-//  4. Open the peer port, so that nodes waiting for each other can make contact.
+//  4. Open the peer port, so that nodes waiting for each other can make contact, and the metrics
+//     listeners, so that probes can tell what this node waits for.
 //  5. On a new node, form or join a cluster. All later steps require a cluster.
 //  6. Open the log, which is the source of truth.
 //  7. Open the state machines and replay the log entries that they lack. Compare this node's
@@ -120,9 +122,13 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	n.warnIfAboveCgroup()
 	n.metrics.MustRegister(n.memory.collectors()...)
 	for _, step := range []func(context.Context) error{
-		n.openDataDir, n.loadRecovery, n.checkNotRolledBack, n.openLinks, n.enterCluster, n.awaitSurvivors, n.openEngine,
-		n.checkHistory, n.elect, n.finishRecovery, n.holdWithoutStandby, n.bootstrap, n.startGossip,
-		n.startServices, n.startAdmin, n.startServers, n.startMember, n.startRenewal,
+		n.openDataDir, n.loadRecovery, n.checkNotRolledBack, n.openLinks, n.openMetrics, n.enterCluster,
+		n.startup.announce("waiting for the other survivors of a recovery"), n.awaitSurvivors,
+		n.startup.announce("opening the log and the databases"), n.openEngine,
+		n.startup.announce("comparing its history with the other nodes'"), n.checkHistory, n.checkMembership,
+		n.startup.announce("waiting for the shards to have leaders"), n.elect, n.finishRecovery, n.holdWithoutStandby,
+		n.startup.announce("starting its services"), n.bootstrap, n.startGossip,
+		n.startServices, n.startAdmin, n.startServers, n.startMember, n.startRenewal, n.startReplacer,
 	} {
 		if err := step(ctx); err != nil {
 			stopErr := n.halt(n.log.Debug) // log quietly, so that the error stands out
@@ -136,6 +142,10 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 		}
 	}
 	n.ready.Store(true)
+	if n.links.Removed() {
+		n.log.Error("started, but not ready: this node was removed from the cluster")
+		return n, nil
+	}
 	n.log.Info("ready", "version", cfg.Version, "memory", bytesize.Format(n.memory.total), "took", time.Since(n.started).Round(time.Millisecond))
 	return n, nil
 }
@@ -281,7 +291,7 @@ func (n *Node) openLinks(context.Context) (err error) {
 		Peer: c.Listen.Peer, Gossip: c.Listen.Gossip,
 		SecretFile: c.Cluster.SecretFile, Join: c.Cluster.Join, Init: c.Cluster.Init, Standby: c.Node.Standby, Shards: c.Cluster.Shards, AcceptOlderDisks: c.Cluster.AcceptOlderDisks,
 		Dial: n.sys.Dial, Transport: n.sys.Gossip, Lookup: n.sys.Lookup, Outbound: n.sys.Outbound,
-		Logger: c.Logger, Metrics: n.metrics,
+		Waiting: n.startup.report, Logger: c.Logger, Metrics: n.metrics,
 	})
 	if err != nil {
 		return withListenHint(err)

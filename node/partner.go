@@ -60,6 +60,7 @@ func (n *Node) awaitStandby(ctx context.Context) error {
 			last = from
 		}
 		if first {
+			n.startup.report("waiting for the standby, in case it has taken over")
 			n.log.Warn("waiting for the standby, in case it has taken over", "standby", standby.String(), "timeout", n.sys.StandbyTimeout)
 		}
 	}

@@ -27,7 +27,6 @@ import (
 	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/managesieved"
 	"github.com/covey-mail/covey/mta"
-	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/pop3d"
 	"github.com/covey-mail/covey/smtpd"
 	"github.com/covey-mail/covey/webmail"
@@ -86,14 +85,15 @@ func (n *Node) startServers(context.Context) error {
 		list = append(list, Listening{o.service, address(o.l)})
 	}
 	n.servers.mu.Lock()
-	n.servers.listening = list
+	n.servers.listening = append(list, n.startup.listening...)
 	n.servers.mu.Unlock()
 	for _, o := range open {
 		n.serve(o.service, o.l)
-		if socket, ok := o.l.(*net.UnixListener); ok && o.service != "metrics" && o.service != "console" {
+		if socket, ok := o.l.(*net.UnixListener); ok && o.service != "console" {
 			n.background.Go(func() { n.keepSocket(n.work, o.service, socket) })
 		}
 	}
+	n.serveHealth()
 	if len(n.cfg.Listen.Socketmap) > 0 {
 		n.background.Go(func() { n.lmtp.run(n.work, n) })
 	}
@@ -117,6 +117,8 @@ func (n *Node) openListeners() ([]openListener, error) {
 	for _, s := range n.cfg.Listen.services() {
 		listenAt := listen
 		switch s.name {
+		case "metrics": // see openMetrics
+			continue
 		case "lmtp":
 			listenAt = listenLMTP
 		case "dns":
@@ -252,12 +254,6 @@ func (n *Node) serve(name string, l net.Listener) {
 	}
 	if name == "console" {
 		n.serveConsole(l)
-		return
-	}
-	if name == "metrics" {
-		h := health{reg: n.metrics, ready: n.readyErr, warnings: n.warnings, debug: n.cfg.Node.Debug,
-			status: func(ctx context.Context) (any, error) { return n.control.Status(ctx, admin.Empty{}) }}
-		n.servers.metrics = append(n.servers.metrics, serveHTTP(n.proxied(name, l), h.handler(), n.servers.log.With("component", "node")))
 		return
 	}
 	n.servers.serving.Go(func() { n.serveMail(name, l) })

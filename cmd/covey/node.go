@@ -19,6 +19,8 @@ type nodeCmd struct {
 	Remove  nodeRemoveCmd  `cmd:"" help:"Move all replicas off a node and remove it from the cluster."`
 	Replace nodeReplaceCmd `cmd:"" help:"Move a node's replicas to a replacement node, then remove the old node from the cluster."`
 	GiveUp  nodeGiveUpCmd  `cmd:"" help:"During a restore from backup, stop waiting for a node that is permanently lost."`
+
+	OKToStop nodeOKToStopCmd `cmd:"" name:"ok-to-stop" help:"Exit with status 0 only if the directory and every shard keep a quorum of current replicas without some nodes."`
 }
 
 // moveFlags are the flags of commands that wait for replicas to move.

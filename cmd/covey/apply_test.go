@@ -11,6 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
+	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -277,5 +279,39 @@ func TestSecretPassword(t *testing.T) {
 	ok(t, "", "secret", "password", other)
 	if len(first) < 20 || ok(t, "", "secret", "password", "--show", file) != first || ok(t, "", "secret", "password", "--show", other) == first {
 		t.Error("the password is short, was replaced, or is not random")
+	}
+}
+
+func TestApplyAfterRestore(t *testing.T) {
+	t.Parallel()
+	f := &applyFixture{t: t, dir: t.TempDir()}
+	f.write("admin.password", "plum-trombone-glacier")
+	key := f.write("backup.key", ok(t, "", "backup", "key", "--new"))
+	repository := filepath.Join(f.dir, "backups")
+	setupFile := f.write("first.toml", "invalid")
+	f.data = serveWith(t, func(cfg *node.Config) { cfg.Cluster.SetupFile = setupFile })
+	servertest.WaitFor(t, "status shows the error", func() bool {
+		return strings.Contains(covey(t, "", "status", "--data", f.data).out, "first.toml: line 1")
+	})
+	f.run("backup", "set", "--to", repository, "--key-file", key)
+	servertest.WaitFor(t, "a backup has the setting", func() bool {
+		good := decoded[admin.BackupStatus](t, "", "backup", "set", "--data", f.data).LastGood
+		return good != nil && good.Scheduled
+	})
+
+	restored := t.TempDir()
+	f.data = restored
+	f.run("restore", "--from", repository, "--key-file", key)
+	log := newLines()
+	serveWith(t, func(cfg *node.Config) {
+		cfg.Node.Data = restored
+		cfg.Cluster.SetupFile = f.write("second.toml", applyBase)
+		cfg.Logger = logger(log, false)
+	})
+	log.await(t, "ignoring [cluster] setup_file")
+
+	wantText(t, f.converge("[backup]\nto = 'elsewhere'\nkey_file = 'backup.key'\nevery = '2h'"), "stay paused", "destination is left")
+	if s := decoded[admin.BackupStatus](t, "", "backup", "set", "--data", restored); !s.Inherited || s.State != admin.BackupPaused || s.Setting.Destination != repository {
+		t.Errorf("backups are %s with %+v", s.State, s.Setting)
 	}
 }

@@ -52,6 +52,7 @@ type First struct {
 func (f *First) Run(ctx context.Context, a *Applier) {
 	ctx = asOperator(ctx, firstCaller)
 	f.lastContact = time.Now()
+	wasPending := false
 	for range ctxtime.NowAndEvery(ctx, pollInterval) {
 		// The text is set before any other node can join, but a new node may not have received it yet.
 		if a.catchUp(ctx) != nil {
@@ -60,12 +61,16 @@ func (f *First) Run(ctx context.Context, a *Applier) {
 		state, ok := loadPending(f.Directory)
 		switch {
 		case !ok:
+			if f.File != "" && !wasPending {
+				f.Logger.Info("ignoring [cluster] setup_file, which applies only to a new cluster: use `covey apply` for changes")
+			}
 			return
 		case state.Node != f.Self:
 			f.takeOverIfLost(ctx, state)
 		default:
 			f.report(ctx, f.advance(ctx, a, state))
 		}
+		wasPending = true
 	}
 }
 

@@ -165,9 +165,9 @@ func (c *cluster) awaitSettled() {
 	})
 }
 
-// addUser creates user and its domain.
+// addUser creates user, as soon as its domain exists.
 func (c *cluster) addUser() {
 	c.t.Helper()
-	c.follow("docker compose exec node1 /covey domain add example.org")
+	waitFor(c.t, "the domain exists", func() bool { return strings.Contains(c.covey("node1", "", "domain", "list"), "example.org") })
 	c.followWithInput("secret\n", "docker compose exec node1 /covey user add alice@example.org")
 }

@@ -19,7 +19,7 @@ func TestComposeUp(t *testing.T) {
 	if t.Logf("the image has %.1f MiB", float64(size)/(1<<20)); err != nil || size > maxImageSize {
 		t.Errorf("the image has %d bytes (%v), want at most %d", size, err, maxImageSize)
 	}
-	for _, service := range append(nodes(), "secret") {
+	for _, service := range append(nodes(), "secret", "password") {
 		const format = "user={{.Config.User}} read-only={{.HostConfig.ReadonlyRootfs}} drop={{.HostConfig.CapDrop}} tmpfs={{len .HostConfig.Tmpfs}}"
 		if got, want := c.inspect(service, format), "user=65532:65532 read-only=true drop=[ALL] tmpfs=0"; got != want {
 			t.Errorf("%s runs with %s, want %s", service, got, want)

@@ -52,6 +52,7 @@ func TestComposeGuide(t *testing.T) {
 	}
 	c.follow("docker compose up -d --build")
 	c.awaitSettled()
+	c.logInAsFirstOperator()
 	c.addUser()
 	c.importMaildir()
 	c.deliver("node2", "before the backup")
@@ -110,27 +111,57 @@ func (c *cluster) export() {
 func (c *cluster) openConsole() {
 	c.follow("docker compose exec node1 /covey role set alice@example.org operator")
 	for _, port := range []string{"2926", "3926", "4926"} {
-		jar, _ := cookiejar.New(nil) // it has no errors without options
-		client := http.Client{Jar: jar, Timeout: waitTimeout, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
-		site := "https://127.0.0.1:" + port
-		form := url.Values{"user": {user}, "password": {"secret"}, "next": {"/cluster"}}
-		req, err := http.NewRequest(http.MethodPost, site+"/login", strings.NewReader(form.Encode()))
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		req.Header = http.Header{"Origin": {site}, "Content-Type": {"application/x-www-form-urlencoded"}}
-		resp, err := client.Do(req)
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		page, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		if err != nil || resp.StatusCode != http.StatusOK || resp.Request.URL.Path != "/cluster" {
-			c.t.Fatalf("%s: %s, %v\n%s", resp.Request.URL, resp.Status, err, page)
-		}
+		page := c.logIn(port, "/cluster", user, "secret")
 		for _, service := range nodes() {
-			c.wantText(string(page), service+".example.org")
+			c.wantText(page, service+".example.org")
 		}
+	}
+}
+
+// logIn logs in to the console or webmail at a published port, and returns the page at path.
+func (c *cluster) logIn(port, path, address, password string) string {
+	c.t.Helper()
+	jar, _ := cookiejar.New(nil) // it has no errors without options
+	client := http.Client{Jar: jar, Timeout: waitTimeout, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
+	site := "https://127.0.0.1:" + port
+	form := url.Values{"user": {address}, "password": {password}, "next": {path}}
+	req, err := http.NewRequest(http.MethodPost, site+"/login", strings.NewReader(form.Encode()))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	req.Header = http.Header{"Origin": {site}, "Content-Type": {"application/x-www-form-urlencoded"}}
+	resp, err := client.Do(req)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	page, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != http.StatusOK || resp.Request.URL.Path != path {
+		c.t.Fatalf("%s: %s, %v\n%s", resp.Request.URL, resp.Status, err, page)
+	}
+	return string(page)
+}
+
+// firstOperator is the account that a new cluster creates.
+const firstOperator = "admin@example.org"
+
+// logInAsFirstOperator uses the generated password, and then removes the account.
+func (c *cluster) logInAsFirstOperator() {
+	waitFor(c.t, "the first operator exists", func() bool { return strings.Contains(c.covey("node1", "", "role", "list"), firstOperator) })
+	password := strings.TrimSpace(c.follow("docker compose exec node1 /covey secret password --show /secret/operator.password"))
+	c.wantText(c.logIn("2926", "/cluster", firstOperator, password), "node1.example.org")
+	c.wantText(c.logIn("2443", "/", firstOperator, password), "Inbox")
+	if strings.Contains(c.compose("logs"), password) {
+		c.t.Error("the password is in the logs")
+	}
+	c.wantText(c.follow("docker compose exec node1 /covey apply /setup/setup.toml"), "nothing changed")
+	c.covey("node1", "", "user", "remove", firstOperator, "--yes")
+}
+
+func (c *cluster) wantNoFirstOperator() {
+	c.t.Helper()
+	if strings.Contains(c.covey("node1", "", "user", "list"), firstOperator) {
+		c.t.Error("the set-up file was applied to a cluster that is not new")
 	}
 }
 
@@ -170,6 +201,7 @@ func (c *cluster) restoreCluster() {
 	c.awaitSettled()
 	c.deliver("node2", "after the restore")
 	c.checkInbox("node3")
+	c.wantNoFirstOperator()
 	c.export()
 	if got := c.dkimRecords("node3"); got != records || got == "" {
 		c.t.Errorf("DKIM records after the restore:\n%s\nbefore:\n%s", got, records)

@@ -17,6 +17,7 @@ func TestComposeUpgrade(t *testing.T) {
 	c.file = filepath.Join(old, "deploy/compose.yaml")
 	c.follow("docker compose up -d --build")
 	c.awaitSettled()
+	c.covey("node1", "", "domain", "add", "example.org")
 	c.addUser()
 	c.deliver("node1", "before the upgrade")
 	before, oldImage := c.status("node1").Cluster, c.inspect("node1", "{{.Image}}")
@@ -42,6 +43,7 @@ func TestComposeUpgrade(t *testing.T) {
 	if after := c.status("node1").Cluster; after != before {
 		t.Errorf("cluster %s became %s", before, after)
 	}
+	c.wantNoFirstOperator()
 	c.openConsole()
 	c.backUp()
 }

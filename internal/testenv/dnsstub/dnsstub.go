@@ -51,7 +51,13 @@ type question struct {
 // records and negative answers; 0 disables caching.
 func Start(t testing.TB, ttl time.Duration) *Server {
 	t.Helper()
-	l, p := listen(t)
+	return StartAt(t, "127.0.0.1:0", ttl)
+}
+
+// StartAt is like Start, but listens on addr. It is for tests that have their own network namespace.
+func StartAt(t testing.TB, addr string, ttl time.Duration) *Server {
+	t.Helper()
+	l, p := listen(t, addr)
 	s := &Server{
 		addr: l.Addr().String(), ttl: uint32(ttl / time.Second),
 		records: make(map[question][]dns.RR), faults: make(map[question]Fault),
@@ -79,11 +85,11 @@ func Start(t testing.TB, ttl time.Duration) *Server {
 }
 
 // listen finds a port that is free for both TCP and UDP.
-func listen(t testing.TB) (net.Listener, net.PacketConn) {
+func listen(t testing.TB, addr string) (net.Listener, net.PacketConn) {
 	t.Helper()
 	var lastErr error
 	for range 20 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := net.Listen("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -44,3 +44,21 @@ func gossips(n *Node) string {
 	me, _ := n.links.Gossiped(n.dataDir.ID)
 	return me.Gossip
 }
+
+// After a restart, a DNS cache may still return the node's previous address.
+func TestGossipFollowsTheName(t *testing.T) {
+	var addr atomic.Pointer[netip.Addr]
+	addr.Store(new(netip.MustParseAddr("127.0.0.2")))
+	sys := realSystem()
+	sys.Lookup = func(context.Context, string, string) ([]netip.Addr, error) { return []netip.Addr{*addr.Load()}, nil }
+	cfg := config(t.TempDir())
+	cfg.Node.Advertise = "mail1.example.org"
+	cfg.Listen.Gossip = []string{servertest.Address(t)}
+	n := runOn(t, cfg, sys)
+	current := netip.MustParseAddrPort(cfg.Listen.Gossip[0])
+	if got, want := gossips(n), netip.AddrPortFrom(*addr.Load(), current.Port()); got != want.String() {
+		t.Fatalf("it gossips at %s, want %s", got, want)
+	}
+	addr.Store(new(current.Addr()))
+	waitFor(t, "it gossips at its current address", func() bool { return gossips(n) == current.String() })
+}

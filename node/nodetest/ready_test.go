@@ -19,7 +19,12 @@ import (
 // readyz asks a node whether clients may be sent to it.
 func readyz(t *testing.T, n *Node) (status int, text string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Config.Listen.Metrics[0]+"/readyz", http.NoBody)
+	return getMetricsRoute(t, n, "/readyz")
+}
+
+func getMetricsRoute(t *testing.T, n *Node, route string) (status int, text string) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Config.Listen.Metrics[0]+route, http.NoBody)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -132,31 +132,34 @@ func (p *Probe) check(ctx context.Context) {
 	}
 	// Two nodes that find a problem at the same time must not each rely on the other to stay ready.
 	// So this node stops reporting that it is healthy before it asks them.
-	if p.beginDeciding() {
+	was := p.beginDeciding()
+	if was == healthy {
 		p.query(ctx)
 	}
-	p.store(decide(p.cfg.Self, p.peers), problem)
+	p.store(decide(p.cfg.Self, was, p.peers), problem)
 }
 
-// decide returns the state of a node that has a problem, given those of the nodes that it can reach.
-func decide(self covey.NodeID, peers map[covey.NodeID]state) state {
+// decide returns the state of a node that has a problem, given its previous state and those of the
+// nodes that it can reach. If several have become the last resort, the one with the lowest ID remains.
+func decide(self covey.NodeID, was state, peers map[covey.NodeID]state) state {
 	for id, s := range peers {
-		if s == healthy || s == lastResort && id < self {
+		yields := was != lastResort || id < self
+		if s == healthy || s == lastResort && yields {
 			return failing
 		}
 	}
 	return lastResort
 }
 
-// beginDeciding reports whether other nodes were being told that this one is healthy.
-func (p *Probe) beginDeciding() bool {
+// beginDeciding stops reporting this node as healthy, and returns what was being reported.
+func (p *Probe) beginDeciding() (was state) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.reportedLocked() != healthy {
-		return false
+	was = p.reportedLocked()
+	if was == healthy {
+		p.state = deciding
 	}
-	p.state = deciding
-	return true
+	return was
 }
 
 // reportedLocked returns the state for other nodes. If nothing probes this node, nothing takes it out

@@ -1,0 +1,163 @@
+package nodetest
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
+	"github.com/covey-mail/covey/node"
+	"github.com/covey-mail/covey/node/admin"
+)
+
+const replicasProbe = "/readyz?replicas"
+
+// startedWithStableNames is Started with [node] stable_name.
+func startedWithStableNames(t *testing.T, nodes int, opts Options) *Cluster {
+	t.Helper()
+	c := New(t, opts)
+	for range nodes {
+		n := c.Node()
+		n.Config.Node.StableName = true
+		n.Config.Node.Advertise = n.ip
+		_, port, _ := strings.Cut(n.PeerAddr(), ":")
+		c.peers.alias(n.ip+":"+port, n.PeerAddr())
+		n.Start()
+	}
+	c.AddUsers()
+	c.Settle()
+	return c
+}
+
+// awaitRoute waits until a route of a node's metrics listener responds with a status and a text.
+func awaitRoute(t *testing.T, n *Node, route string, status int, part string) {
+	t.Helper()
+	got, text := 0, ""
+	defer func() {
+		if t.Failed() {
+			t.Logf("node %d: %s says %d %q", n.number, route, got, text)
+		}
+	}()
+	WaitFor(t, route+" has "+part, func() bool {
+		got, text = getMetricsRoute(t, n, route)
+		return got == status && strings.Contains(text, part)
+	})
+}
+
+func isMember(witness *Node, id string) bool {
+	return slices.ContainsFunc(witness.Status().Peers, func(p admin.Peer) bool { return p.Node == id })
+}
+
+func TestProbesDuringStartup(t *testing.T) {
+	beside(t)
+	n := New(t, Options{}).Node()
+	absent := servertest.Address(t)
+	n.Config.Cluster.Join = []string{absent}
+	ctx, cancel := context.WithCancel(t.Context())
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	defer cancel()
+	starting.Go(func() {
+		if err := n.TryStart(ctx); !errors.Is(err, context.Canceled) {
+			t.Errorf("start: got %v, want it to wait until it is canceled", err)
+		}
+	})
+	awaitRoute(t, n, "/healthz", http.StatusOK, "ok")
+	for _, route := range []string{"/readyz", replicasProbe, "/metrics", "/status.json"} {
+		awaitRoute(t, n, route, http.StatusServiceUnavailable, "waiting for other nodes: "+absent)
+	}
+}
+
+// As soon as a node that has lost its disk passes the probe, another node can fail.
+func TestLostDiskIsRebuilt(t *testing.T) {
+	takesLong(t)
+	c := startedWithStableNames(t, 3, Options{})
+	first, second, lost := c.nodes[0], c.nodes[1], c.nodes[2]
+	load := c.Load(first, second)
+	load.More(2)
+	old := lost.Name()
+	lost.Kill()
+	lost.Wipe()
+	lost.Start()
+	awaitRoute(t, lost, replicasProbe, http.StatusServiceUnavailable, "has not replaced node "+old)
+	awaitRoute(t, first, replicasProbe, http.StatusOK, "ready")
+	awaitRoute(t, lost, replicasProbe, http.StatusOK, "ready")
+	first.Kill()
+	load.More(2)
+	if isMember(second, old) {
+		t.Errorf("node %s is still a member", old)
+	}
+	load.Check()
+}
+
+// The old disk may yet turn up, and only an operator can decide that its mail is lost.
+func TestOnlyReplicaIsNotReplaced(t *testing.T) {
+	takesLong(t)
+	c := startedWithStableNames(t, 3, Options{Replicas: 1})
+	first, lost := c.nodes[0], c.nodes[2]
+	old := lost.Name()
+	lost.Kill()
+	lost.Wipe()
+	lost.Start()
+	c.WaitFor("the replacement waits", func() bool { return lost.Logged("waiting until all its shards have a quorum") })
+	if !slices.ContainsFunc(first.Status().Peers, func(p admin.Peer) bool { return p.Node == old && p.Role == "active" }) {
+		t.Errorf("node %s is being replaced: %+v", old, first.Status().Peers)
+	}
+	c.WaitFor("the loss is accepted", func() bool {
+		m, err := Run(t.Context(), first, ops.NodeRemove, admin.NodeRequest{Node: old, AcceptLoss: true})
+		return err == nil && m.Done
+	})
+	awaitRoute(t, lost, replicasProbe, http.StatusOK, "ready")
+}
+
+func TestRemovedNodeJoinsAtItsNextStart(t *testing.T) {
+	takesLong(t)
+	c := startedWithStableNames(t, 4, Options{Shards: 2})
+	first, removed := c.nodes[0], c.nodes[3]
+	old := removed.Name()
+	c.WaitFor("the node is removed", func() bool {
+		m, err := Run(t.Context(), first, ops.NodeRemove, admin.NodeRequest{Node: old})
+		return err == nil && m.Done
+	})
+	awaitRoute(t, removed, replicasProbe, http.StatusServiceUnavailable, "was removed from the cluster")
+	c.Load(first).More(20)
+	removed.Stop() // fails if the node has asked for a restart
+
+	removed.Start()
+	if removed.Name() == old { // it learned of its removal only after it had started
+		if err := awaitFailure(removed); !errors.Is(err, node.ErrRestart) {
+			t.Fatal(err)
+		}
+		removed.Start()
+	}
+	awaitRoute(t, removed, replicasProbe, http.StatusOK, "ready")
+	if removed.Name() == old || !isMember(first, removed.Name()) {
+		t.Errorf("node %s is not a new member: %+v", removed.Name(), first.Status().Peers)
+	}
+	kept, _ := filepath.Glob(filepath.Join(removed.Config.Node.Data, "before-rejoin-"+old, "log"))
+	if len(kept) != 1 {
+		t.Error("the old data was not kept")
+	}
+}
+
+func TestFullDisksLeaveNodesReady(t *testing.T) {
+	takesLong(t)
+	c := Started(t, 3, Options{})
+	full := c.nodes[0]
+	full.FillDisk()
+	awaitRoute(t, full, replicasProbe, http.StatusServiceUnavailable, "disk of this node is full")
+	awaitRoute(t, full, "/readyz", http.StatusOK, "ready")
+	for _, n := range c.nodes[1:] {
+		awaitRoute(t, n, replicasProbe, http.StatusOK, "ready")
+		n.FillDisk()
+	}
+	for _, n := range c.nodes {
+		awaitRoute(t, n, replicasProbe, http.StatusOK, "has been full")
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ type nodeOKToStopCmd struct {
 	URL         string        `name:"url" help:"Read the status from a metrics listener, such as http://mail1:9925, instead of the local node. That node may run an older version. If the name has several addresses, any ready node is used." placeholder:"URL"`
 	MaxMembers  int           `help:"Also fail if the cluster has more than N members, before you scale it down to N." placeholder:"N"`
 	MembersOnly bool          `help:"Check only --max-members."`
+	IfExists    bool          `help:"Succeed if the host name in --url does not resolve, because the cluster has not been created yet."`
 }
 
 // Validate is called by kong to check the command line.
@@ -34,6 +36,8 @@ func (c *nodeOKToStopCmd) Validate() error {
 		return errors.New("--wait and --max-members must not be negative")
 	case c.MembersOnly && (c.MaxMembers == 0 || len(c.Nodes) > 0):
 		return errors.New("--members-only requires --max-members, and takes no node names")
+	case c.IfExists && c.URL == "":
+		return errors.New("--if-exists requires --url")
 	case c.URL != "":
 		_, err := statusURL(c.URL)
 		return err
@@ -60,8 +64,15 @@ func (c *nodeOKToStopCmd) Run(ctx context.Context, io stdio) error {
 	deadline := time.Now().Add(time.Duration(c.Wait))
 	var earlier *admin.Status
 	var shown string
-	for {
+	for first := true; ; first = false {
 		status, err := c.status(ctx)
+		// Any DNS error counts, because a resolver without Internet access cannot confirm that a short
+		// name does not exist.
+		_, unresolved := errors.AsType[*net.DNSError](err)
+		if c.IfExists && first && unresolved && ctx.Err() == nil {
+			io.warn("%v", err)
+			return c.print(io, stopVerdict{OK: true, Reasons: []string{}, Outages: []quorum.Outage{}})
+		}
 		expired := !time.Now().Before(deadline)
 		var reason string
 		if err != nil {
@@ -207,10 +218,9 @@ func (c *nodeOKToStopCmd) print(io stdio, v stopVerdict) (err error) {
 	switch {
 	case c.JSON:
 		err = io.json(v)
-	case !v.OK:
-		for _, reason := range v.Reasons {
-			fmt.Fprintln(io.out, oneLine(reason))
-		}
+	case !v.OK: // the error has the reasons
+	case v.Members == 0:
+		fmt.Fprintln(io.out, "there is no cluster to check")
 	case c.MembersOnly:
 		fmt.Fprintln(io.out, "the cluster has", plural(v.Members, "member"))
 	case len(c.Nodes) == 0:
@@ -218,8 +228,12 @@ func (c *nodeOKToStopCmd) print(io stdio, v stopVerdict) (err error) {
 	default:
 		fmt.Fprintln(io.out, "ok to stop", strings.Join(c.Nodes, ", "))
 	}
-	if err == nil && !v.OK {
-		err = errors.New("not ok to stop: " + oneLine(v.Reasons[0]))
+	if err != nil || v.OK {
+		return err
 	}
-	return err
+	text := "not ok to stop:"
+	for _, reason := range v.Reasons {
+		text += "\n  " + oneLine(reason)
+	}
+	return errors.New(text)
 }

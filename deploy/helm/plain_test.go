@@ -12,18 +12,27 @@ import (
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 )
 
-// kustomize builds the plain manifests with count pods, after the steps that the guide asks for.
-func kustomize(t *testing.T, count string) objects {
+// guideSteps returns the files that the guide has a person write for count pods and a first operator.
+func guideSteps(t *testing.T, count string) map[string]string {
+	t.Helper()
+	edits := strings.NewReplacer("count: 3", "count: "+count, "# - operator.password", "- operator.password")
+	_, tables, _ := strings.Cut(readFile(t, "../kubernetes/setup.toml"), "\n\n")
+	return map[string]string{
+		"cluster.secret":     "secret",
+		"operator.password":  "password",
+		"kustomization.yaml": edits.Replace(readFile(t, "../kubernetes/kustomization.yaml")),
+		"setup.toml":         strings.ReplaceAll(tables, "# ", ""),
+	}
+}
+
+// kustomize builds the plain manifests after writing some files.
+func kustomize(t *testing.T, files map[string]string) objects {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("../kubernetes")); err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{
-		"cluster.secret":     "secret",
-		"operator.password":  "password",
-		"kustomization.yaml": strings.Replace(readFile(t, "../kubernetes/kustomization.yaml"), "count: 3", "count: "+count, 1),
-	} {
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -41,7 +50,7 @@ func kustomize(t *testing.T, count string) objects {
 
 func TestPlainManifestsAgreeWithTheChart(t *testing.T) {
 	for _, count := range []string{"3", "5"} {
-		plain := kustomize(t, count)
+		plain := kustomize(t, guideSteps(t, count))
 		chart := render(t, "replicas: "+count+"\ncheck: {enabled: false}") // only Helm runs hooks
 
 		// The chart uses an existing Secret.
@@ -60,5 +69,13 @@ func TestPlainManifestsAgreeWithTheChart(t *testing.T) {
 		if diff := cmp.Diff(plain, chart); diff != "" {
 			t.Errorf("%s pods (-plain +chart):\n%s", count, diff)
 		}
+	}
+}
+
+// The previous release asked for nothing but the secret.
+func TestPlainManifestsNeedOnlyTheSecret(t *testing.T) {
+	plain := kustomize(t, map[string]string{"cluster.secret": "secret"})
+	if setup := parseTOML(t, setupFile(t, plain)); len(setup) > 0 {
+		t.Errorf("the set-up declares %v, want nothing", setup)
 	}
 }

@@ -45,19 +45,17 @@ func TestScalingAndSetupRestartNoPod(t *testing.T) {
 
 func TestCheck(t *testing.T) {
 	const (
-		command  = "node ok-to-stop --url http://covey-nodes:9925 --max-members "
-		upgrade  = "pre-upgrade"
-		adoption = "pre-install,pre-upgrade"
+		command = "node ok-to-stop --url http://covey-nodes:9925 --max-members "
+		hooks   = "pre-install,pre-upgrade"
 	)
 	three := readFile(t, released)
 	one := strings.Replace(three, "replicas: 3", "replicas: 1", 1)
 	for _, tt := range []struct{ name, values, existing, job, hooks, args string }{
-		{"new cluster", "", "", "covey-check", upgrade, "3 --wait 120s"},
-		{"existing cluster", "replicas: 5", three, "covey-check", adoption, "5 --wait 120s"},
-		{"adoption without lookup", "adopt: true", "", "covey-check", adoption, "3 --wait 120s"},
-		{"repair", "check: {quorum: false}", "", "covey-check", upgrade, "3 --members-only"},
-		{"single pod", "replicas: 1", "", "covey-check", upgrade, "1 --members-only"},
-		{"one pod to three", "", one, "covey-check", adoption, "3 --members-only"},
+		{"new cluster, or no lookup", "", "", "covey-check", hooks, "3 --if-exists --wait 120s"},
+		{"existing cluster", "replicas: 5", three, "covey-check", hooks, "5 --wait 120s"},
+		{"repair", "check: {quorum: false}", three, "covey-check", hooks, "3 --members-only"},
+		{"single pod", "replicas: 1", one, "covey-check", hooks, "1 --members-only"},
+		{"one pod to three", "", one, "covey-check", hooks, "3 --members-only"},
 		{"rollback", "", three, "covey-check-rollback", "pre-rollback", "3 --members-only"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -1,12 +1,11 @@
 # A three-node Covey cluster:
 #
 #   covey secret new deploy/kubernetes/cluster.secret
-#   covey secret password deploy/kubernetes/operator.password
 #   kubectl apply -k deploy/kubernetes
 #   kubectl exec covey-0 -- /covey status
 #
-# See docs/guides/kubernetes.md for details. Set "images" below to the image that you pushed,
-# DOMAIN in statefulset.yaml, and your domain in setup.toml.
+# See docs/guides/kubernetes.md for details. Set "images" below to the image that you pushed, and
+# DOMAIN in statefulset.yaml. For a first operator, see setup.toml.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -25,7 +24,9 @@ images:
     newTag: latest
 secretGenerator:
   - name: covey
-    files: [cluster.secret, operator.password]
+    files:
+      - cluster.secret
+      # - operator.password
 configMapGenerator:
   - name: covey-setup
     files: [setup.toml]

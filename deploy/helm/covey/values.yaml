@@ -99,10 +99,6 @@ check:
   # How long to wait for that. The Job gets two more minutes to start.
   waitSeconds: 120
 
-# Run the check at the installation too. Helm does that by itself if it finds the StatefulSet, so
-# set this only with tools that render the chart without access to the cluster.
-adopt: false
-
 # Any setting in docs/reference/configuration.md, such as
 # [{name: COVEY_LIMITS_MESSAGE_SIZE, value: 100MiB}]. An entry replaces the chart's own of that name.
 extraEnv: []

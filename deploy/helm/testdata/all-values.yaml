@@ -27,7 +27,6 @@ setup:
   accounts: [{address: alice@example.com, name: "Alice \"A\" <Ä>\\"}]
   aliases: [{address: postmaster@example.net, targets: [alice@example.com, root@example.net]}]
 prometheus: {podMonitor: true, rules: true, labels: {release: monitoring}}
-adopt: true
 extraEnv:
   - {name: COVEY_LISTEN_CONSOLE, value: ":9926"}
   - {name: COVEY_LIMITS_MESSAGE_SIZE, value: 100MiB}

@@ -36,6 +36,9 @@ spec:
             - http://covey-nodes:9925
             - --max-members
             - {{ int $values.replicas | quote }}
+            {{- if .optional }}
+            - --if-exists
+            {{- end }}
             {{- if .quorum }}
             - --wait
             - {{ int $values.check.waitSeconds }}s
@@ -52,17 +55,14 @@ spec:
 {{- if .Values.check.enabled }}
   {{- $existing := include "covey.existing" . | fromJson }}
 
-  {{- /* An adoption is an installation. Any other installation has no cluster to query. */}}
-  {{- $hooks := "pre-upgrade" }}
-  {{- if or $existing .Values.adopt }}
-    {{- $hooks = "pre-install,pre-upgrade" }}
-  {{- end }}
+  {{- /* An adoption is an installation, and a tool that renders the chart offline cannot tell them apart. */}}
+  {{- $optional := and .Release.IsInstall (not $existing) }}
 
   {{- /* A single node can never stop without an outage, and must still be able to upgrade and grow. */}}
   {{- $running := dig "spec" "replicas" .Values.replicas $existing }}
   {{- $single := or (eq (int .Values.replicas) 1) (eq (int $running) 1) }}
   {{- $quorum := and .Values.check.quorum (not $single) }}
-  {{- include "covey.check" (dict "root" . "name" "covey-check" "hooks" $hooks "quorum" $quorum) }}
+  {{- include "covey.check" (dict "root" . "name" "covey-check" "hooks" "pre-install,pre-upgrade" "quorum" $quorum "optional" $optional) }}
 
   {{- /* A rollback restores the old number of pods too. It is usually a repair, so a node may be down. */}}
   {{- include "covey.check" (dict "root" . "name" "covey-check-rollback" "hooks" "pre-rollback" "quorum" false) }}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/covey-mail/covey/internal/setupfile"
 	"github.com/covey-mail/covey/node/backups"
@@ -65,6 +66,9 @@ func (c *applyCmd) Run(ctx context.Context, io stdio) error {
 	if result.Error != "" {
 		return fmt.Errorf("%s; fix the cause and repeat the command", result.Error)
 	}
+	if !c.DryRun && changesBackup(result) {
+		warnIfInvisible(io, backupDir(doc))
+	}
 	return nil
 }
 
@@ -85,17 +89,13 @@ func (c *applyCmd) read(io stdio) (setupfile.Document, error) {
 
 // createBackupDir creates a missing destination for the node, which may not be allowed to do that itself.
 func (c *applyCmd) createBackupDir(ctx context.Context, req setupfile.Request) error {
-	b := req.Document.Backup
-	if req.DryRun || b == nil || !b.Target.IsSet() {
-		return nil
-	}
-	dir := b.Target.Value.Destination
-	if backups.IsS3(dir) || exists(dir) {
+	dir := backupDir(req.Document)
+	if req.DryRun || dir == "" || exists(dir) {
 		return nil
 	}
 	req.DryRun = true
 	plan, err := call(ctx, c.dataFlags, setupfile.Apply, req)
-	if err != nil || !plan.Changed || plan.Changes[len(plan.Changes)-1].Kind != setupfile.KindBackup {
+	if err != nil || !changesBackup(plan) {
 		return err
 	}
 	data, err := c.dir()
@@ -103,6 +103,26 @@ func (c *applyCmd) createBackupDir(ctx context.Context, req setupfile.Request) e
 		return err
 	}
 	return createForNode(dir, data)
+}
+
+// backupDir returns the file's backup destination if that is a directory, and otherwise "".
+func backupDir(doc setupfile.Document) string {
+	if doc.Backup == nil || backups.IsS3(doc.Backup.Target.Value.Destination) {
+		return ""
+	}
+	return doc.Backup.Target.Value.Destination
+}
+
+func changesBackup(result setupfile.Result) bool {
+	return slices.ContainsFunc(result.Changes, func(c setupfile.Change) bool { return c.Kind == setupfile.KindBackup })
+}
+
+// warnIfInvisible warns if the node has created the repository in another directory of the same name.
+func warnIfInvisible(io stdio, dir string) {
+	entries, err := os.ReadDir(dir)
+	if err == nil && len(entries) == 0 {
+		io.warn("%s is empty here, so the node sees another directory of that name, as it does for /tmp under systemd: check that its backups will survive", dir)
+	}
 }
 
 func (c *applyCmd) print(io stdio, result setupfile.Result) error {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/covey-mail/covey/backup/s3/s3test"
+	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/setupfile"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node"
@@ -313,5 +316,46 @@ func TestApplyAfterRestore(t *testing.T) {
 	wantText(t, f.converge("[backup]\nto = 'elsewhere'\nkey_file = 'backup.key'\nevery = '2h'"), "stay paused", "destination is left")
 	if s := decoded[admin.BackupStatus](t, "", "backup", "set", "--data", restored); !s.Inherited || s.State != admin.BackupPaused || s.Setting.Destination != repository {
 		t.Errorf("backups are %s with %+v", s.State, s.Setting)
+	}
+}
+
+func TestApplyToS3AfterFailure(t *testing.T) {
+	server := s3test.Start(t)
+	server.Setenv(t)
+	f := &applyFixture{t: t, data: serve(t), dir: t.TempDir()}
+	f.write("backup.key", ok(t, "", "backup", "key", "--new"))
+	file := "[[domain]]\nname = 'example.org'\n[backup]\nto = 's3://" + s3test.Bucket + "/mail/'\nkey_file = 'backup.key'"
+	server.Intercept(func(w http.ResponseWriter, r *http.Request) bool {
+		isWriteTest := strings.Contains(r.URL.Path, "write-test")
+		if isWriteTest {
+			http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+		}
+		return isWriteTest
+	})
+	r := covey(t, "", "apply", f.write("setup.toml", file), "--data", f.data)
+	if r.code != 1 {
+		t.Errorf("status %d after a failed change", r.code)
+	}
+	wantText(t, r.out+r.err, "create domain example.org", "line 3", "cannot write backups")
+
+	server.Intercept(nil)
+	wantText(t, f.converge(file), "create backup", "1 change made")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "rotated")
+	wantText(t, f.converge(file), "new endpoint, key or credentials")
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+	wantText(t, f.apply(file), "nothing changed")
+}
+
+func TestApplyDoesNotTakeOverExternalAccount(t *testing.T) {
+	f := newApplyFixture(t)
+	f.run("domain", "add", "example.org")
+	source := fmt.Sprintf("url = 'sqlite:%s'\naccount = \"SELECT '{PLAIN}secret' AS password WHERE :local = 'admin'\"\n", f.write("users.db", ""))
+	if _, err := call(t.Context(), dataFlags{Data: f.data}, ops.AccountsSet, admin.AccountsRequest{Setting: source}); err != nil {
+		t.Fatal(err)
+	}
+	wantText(t, f.converge(applyBase+"quota = '1G'\nrole = 'operator'"), "comes from SQL or LDAP", "--grant-roles")
+	if u := f.user("admin@example.org"); u.Origin == "" || u.Role != "" {
+		t.Errorf("the account is %+v", u)
 	}
 }

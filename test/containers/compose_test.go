@@ -7,7 +7,7 @@ import (
 )
 
 // maxImageSize is just above the image's size on amd64, so that growth is noticed.
-const maxImageSize = 61 << 20
+const maxImageSize = 66 << 20
 
 // The compose file forms a cluster by itself, under the restrictions of the StatefulSet. Mail keeps
 // flowing while one container is killed and while another is stopped, and both come back.

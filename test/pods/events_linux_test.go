@@ -44,8 +44,7 @@ func TestEvents(t *testing.T) {
 // install installs the chart's three pods.
 func (c *cluster) install() {
 	c.t.Helper()
-	c.apply(renderChart(c.t))
-	c.waitHealthy()
+	c.helm("pre-install", renderChart(c.t))
 }
 
 // deliverToAll delivers a message to each account. It retries, as a mail server would.
@@ -59,7 +58,9 @@ func (c *cluster) deliverToAll(clients []*client) {
 // A new cluster needs no command, and can lose a pod as soon as all are ready.
 func testInstall(t *testing.T) {
 	c := newCluster(t)
-	c.apply(renderChart(t))
+	r := renderChart(t)
+	check(t, c.runHooks(r, "pre-install"))
+	c.apply(r)
 	c.waitReady(c.pods...)
 	c.killPods(c.pods[2])
 
@@ -154,15 +155,12 @@ func testNamesDoNotResolve(t *testing.T) {
 	c.waitFor("the pod says what it waits for", explains)
 	c.holdFor(3*time.Second, "the pod keeps waiting", explains)
 
-	// Its own name may be missing too.
+	// Its own name may be missing too, until the cache expires.
 	c.killPods(p)
-	c.dns.stale = 0
-	p = c.startPod(0)
-	c.waitDNS()
 	c.dns.Fail(p.name+"."+c.dns.service, "A", dnsstub.NXDomain)
+	p = c.startPod(0)
 	c.waitFor("the pod says what it waits for", explains)
 
-	c.dns.publish(p.name, p.sandbox.addr)
 	c.apply(c.release)
 	c.waitHealthy()
 	c.expectNoRestarts()

@@ -15,7 +15,7 @@ func TestLifecycle(t *testing.T) {
 		five := renderChart(t, "replicas=5")
 		if *releasedBinary == "" {
 			t.Log("skipping the upgrade, because the Git history lacks " + releasedCommit)
-			c.apply(three)
+			c.helm("pre-install", three)
 		} else {
 			c.apply(releasedManifests(t))
 		}
@@ -24,7 +24,7 @@ func TestLifecycle(t *testing.T) {
 		l := c.startLoad(clients)
 
 		if *releasedBinary != "" {
-			l.phase("adopt and upgrade", func() { c.helm("pre-install", renderChart(t, "adopt=true")) })
+			l.phase("adopt and upgrade", func() { c.helm("pre-install", three) })
 		}
 		l.phase("drain every host", c.drainHosts)
 		l.phase("lose a volume", c.loseVolume)

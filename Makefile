@@ -1,4 +1,4 @@
-# .ci/run runs build, test, check, race-servers, scenarios and a short chaos run.
+# .ci/run runs build, test, check, chart, race-servers, scenarios and a short chaos run.
 # make nightly runs those in full, and everything else that needs no Docker.
 export CGO_ENABLED ?= 0
 
@@ -6,7 +6,7 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 FUZZTIME ?= 5s
 ROUNDS ?= 20
 
-.PHONY: build test race race-servers race-compile check fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests scenarios scenarios-long cover model faulty-imports containers packages powercut chaos outgrow mutants nightly
+.PHONY: build test race race-servers race-compile check fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests scenarios scenarios-long pods pods-long chart cover model faulty-imports containers packages powercut chaos outgrow mutants nightly
 
 build:
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o . ./cmd/covey ./cmd/covey-deliver ./cmd/covey-paper-agent
@@ -87,6 +87,21 @@ scenarios-long:
 	go test -count=1 -timeout 40m ./node/nodetest -nightly -parallel 3
 	COVEY_SCENARIOS=1 go test -count=1 -p 1 -timeout 30m $(SCENARIO_PACKAGES)
 
+# Needs root: the Helm chart's pods as processes, which make scenarios also runs.
+# PODS='-pods.logs /tmp/pods' keeps their logs.
+pods:
+	COVEY_SCENARIOS=1 go test -count=1 -timeout 30m -v ./test/pods $(PODS)
+
+# The same, with longer waits in the small scenarios.
+pods-long:
+	$(MAKE) pods PODS='-pods.nightly $(PODS)'
+
+# The chart's tests are a module of their own, which keeps Helm out of the main go.mod.
+chart:
+	go -C deploy/helm mod tidy -diff
+	go -C deploy/helm vet ./...
+	go -C deploy/helm test -count=1 ./...
+
 # Statement coverage of all of TIERS together, in cover.out. To read it:
 # go tool cover -html cover.out
 TIERS ?= test scenarios
@@ -145,5 +160,5 @@ mutants:
 # Runs every step even if one fails. Fuzzing comes last because it takes hours.
 NIGHTLY_FUZZTIME ?= 10m
 nightly:
-	$(MAKE) -k build test check race scenarios scenarios-long model faulty-imports bench-rows-short powercut chaos outgrow bench fuzz \
+	$(MAKE) -k build test check chart race scenarios scenarios-long pods-long model faulty-imports bench-rows-short powercut chaos outgrow bench fuzz \
 		ROUNDS=200 CHAOS='-for 30m' FUZZTIME=$(NIGHTLY_FUZZTIME)

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -178,6 +179,10 @@ func (n *Net) dialMember(ctx context.Context, to covey.NodeID, h hello) (*conn, 
 	if !ok {
 		return nil, errors.New("its address is unknown")
 	}
+	// After a peer has moved, DNS caches return its old address for a while, even if a link is up.
+	if _, err := netip.ParseAddrPort(addr); err != nil && h.class != control {
+		addr = cmp.Or(n.linkedAddr(to), addr)
+	}
 	if err := n.guardDial(ctx, to, addr, h.class); err != nil {
 		return nil, err
 	}
@@ -188,6 +193,22 @@ func (n *Net) dialMember(ctx context.Context, to covey.NodeID, h hello) (*conn, 
 		return nil, fmt.Errorf("%s: %w", addr, err)
 	}
 	return c, nil
+}
+
+// linkedAddr returns the address at the other end of the control link to a peer, or "" if it is down.
+func (n *Net) linkedAddr(id covey.NodeID) string {
+	n.peersMu.RLock()
+	p := n.peers[id]
+	n.peersMu.RUnlock()
+	if p == nil {
+		return ""
+	}
+	for _, l := range p.inUse() {
+		if l.class == control && l.isUp() {
+			return l.c.remote.Addr // c does not change once it is set
+		}
+	}
+	return ""
 }
 
 // A dialRequest describes a connection that is being established.

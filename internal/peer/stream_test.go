@@ -200,3 +200,16 @@ func TestDialGivesUpWithTheContext(t *testing.T) {
 		}
 	})
 }
+
+func TestNewConnectionsFollowTheControlLink(t *testing.T) {
+	a, b, r := pair(t)
+	b.HandleConn("echo", echoConn)
+	mustCall(t, a.Net, b.id, echoMethod, "control")
+	r.set(b.id, testPub(b.id), "no..address:7947") // an invalid name needs no DNS server
+	mustCall(t, a.Net, b.id, echoBulk, "bulk")
+	c, err := a.Dial(t.Context(), b.id, "echo", nil)
+	if err != nil {
+		t.Fatalf("dial: %v", err)
+	}
+	c.Close()
+}

@@ -17,8 +17,11 @@ func (n *Node) checkMembership(context.Context) error {
 	}
 	n.background.Go(func() {
 		addr, removed := n.member.StartedRemoved(n.work)
-		// A node whose history has parted from the cluster's may hold mail for covey cluster rejoin.
-		if !removed || n.links.Lineage().Err() != nil {
+		if !removed {
+			return
+		}
+		if err := n.links.Lineage().Err(); err != nil {
+			n.log.Error("this node was removed, but does not join again by itself, because it may hold mail that the cluster lacks", "err", err)
 			return
 		}
 		old, err := n.dataDir.BeginReset([]string{addr})

@@ -24,9 +24,6 @@ import (
 // time. It uses an address only after a member has answered there with the key recorded in the
 // directory; addresses reported by others are just hints. A member's list of other members is
 // trusted, since it could add them to the directory anyway.
-//
-// A node that advertises a name also probes each member once after it has reached it. That tells the
-// member this node's new address, and this node those of others, while DNS caches hold the old ones.
 
 const (
 	// discoveryInterval is the time between probes while too few nodes are reachable.
@@ -42,10 +39,9 @@ const (
 
 // discovery holds the addresses found by probing.
 type discovery struct {
-	mu      sync.Mutex // guards the following
-	found   map[covey.NodeID]sighting
-	hints   map[string]bool       // addresses to probe
-	greeted map[covey.NodeID]bool // see addrsToGreet
+	mu    sync.Mutex // guards the following
+	found map[covey.NodeID]sighting
+	hints map[string]bool // addresses to probe
 }
 
 // A sighting records where and when a member answered.
@@ -55,7 +51,7 @@ type sighting struct {
 }
 
 func newDiscovery() *discovery {
-	return &discovery{found: make(map[covey.NodeID]sighting), hints: make(map[string]bool), greeted: make(map[covey.NodeID]bool)}
+	return &discovery{found: make(map[covey.NodeID]sighting), hints: make(map[string]bool)}
 }
 
 // recent returns a node's sighting, if it has not expired.
@@ -70,22 +66,6 @@ func (m *discovery) record(id covey.NodeID, at sighting) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.found[id] = at
-}
-
-// lastAddr returns the address of a node's last sighting, however old, or "".
-func (m *discovery) lastAddr(id covey.NodeID) string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.found[id].peer
-}
-
-// greet reports whether this is the first call for a node.
-func (m *discovery) greet(id covey.NodeID) (first bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	first = !m.greeted[id]
-	m.greeted[id] = true
-	return first
 }
 
 // hint queues an address for the next round of probes, if it is valid.
@@ -129,27 +109,12 @@ func (l *Links) addrsToProbe() []string {
 			}
 		}
 	}
-	if l.advertisesName() {
-		addrs = append(addrs, l.addrsToGreet()...)
-	}
 	if len(addrs) == 0 {
 		return nil // Info may have to open sockets
 	}
 	slices.Sort(addrs)
 	self := l.Info().Peer
 	return slices.DeleteFunc(slices.Compact(addrs), func(a string) bool { return a == self })
-}
-
-// addrsToGreet returns the addresses of the connected members that it has not returned before.
-func (l *Links) addrsToGreet() (addrs []string) {
-	for _, m := range l.directory.Load().Nodes() {
-		if m.ID == l.cfg.Folder.ID || !l.Reaches(m.ID) || !l.discovery.greet(m.ID) {
-			continue
-		}
-		addr, _ := l.addr(m.ID)
-		addrs = append(addrs, addr)
-	}
-	return addrs
 }
 
 // isolated reports whether this node cannot reach a majority of the members, or cannot reach the
@@ -244,21 +209,7 @@ func (l *Links) serveMeet(_ context.Context, from peer.Remote, req []byte) ([]by
 			l.discovery.hint(net.JoinHostPort(host, strconv.Itoa(port)))
 		}
 	}
-	return meetReply{gossip: l.Info().Gossip, nodes: l.withSightings(l.members(d))}.encode(), nil
-}
-
-// withSightings lists members a second time, at the addresses where this node has found them, because
-// their names may not lead there yet. The caller probes all entries, but stores only a member's last.
-func (l *Links) withSightings(members []joinNode) []joinNode {
-	var sighted []joinNode
-	for _, m := range members {
-		at := l.discovery.lastAddr(m.id)
-		fits := len(sighted)+len(members) < directory.MaxNodes
-		if fits && at != "" && at != m.peer && l.Reaches(m.id) {
-			sighted = append(sighted, joinNode{m.id, m.key, at})
-		}
-	}
-	return append(sighted, members...)
+	return meetReply{gossip: l.Info().Gossip, nodes: l.members(d)}.encode(), nil
 }
 
 // encodeCaller encodes a MethodMeet request: the caller's peer address.

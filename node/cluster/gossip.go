@@ -101,9 +101,6 @@ func (l *Links) detectsAddr() bool {
 
 // advertisesName reports whether the gossip address comes from resolving [node] advertise.
 func (l *Links) advertisesName() bool {
-	if l.cfg.alone() {
-		return false
-	}
 	_, port, _ := hostport.Split(l.cfg.Gossip[0]) // validated with the configuration
 	_, err := netip.ParseAddr(l.cfg.Advertise)
 	return l.cfg.Transport == nil && l.cfg.Advertise != "" && err != nil && port != 0

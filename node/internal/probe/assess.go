@@ -31,7 +31,10 @@ type observation struct {
 	local  map[covey.ShardID]replica.Status
 	behind []covey.ShardID               // local replicas that know that they lag
 	led    map[covey.ShardID]admin.Shard // as reported by their leaders; others are missing
-	linked map[string]bool               // nodes that have responded and can reach this one
+
+	reported  bool         // some other node has responded
+	unlinked  covey.NodeID // a running node that has no link to or from this one, or 0
+	staleName bool         // this node's advertised address does not lead to it
 
 	predecessors   []directory.Node // other present and former members with this node's address
 	full           bool             // this node's disk is full
@@ -43,6 +46,21 @@ func (o *observation) addLed(from covey.NodeID, shards []admin.Shard) {
 	for _, sh := range shards {
 		if sh.Leader == from.String() && sh.Term >= o.led[sh.ID].Term {
 			o.led[sh.ID] = sh
+		}
+	}
+}
+
+// addLinks looks for an active node that some other node reaches, and that lacks a link to or from this one.
+func (o *observation) addLinks(reports map[covey.NodeID]report, connected func(covey.NodeID) bool) {
+	o.reported = len(reports) > 0
+	for from, r := range reports {
+		if !r.inferred && !slices.Contains(r.Reaches, o.self) && slices.Contains(o.active, from) {
+			o.unlinked = from
+		}
+		for _, id := range r.Reaches {
+			if !connected(id) && slices.Contains(o.active, id) {
+				o.unlinked = id
+			}
 		}
 	}
 }
@@ -63,7 +81,9 @@ func (a *assessor) problem(o observation, now time.Time) string {
 	}
 	maps.Copy(a.shards, o.led)
 	a.updateLagging(o, now)
-	unlinked := a.unlinked(o)
+	// Two nodes that have restarted with new addresses may at first each reach only a third one. A link
+	// that fails later is not held against either of them.
+	a.linked = a.linked || o.reported && o.unlinked == 0
 
 	if old, found := predecessor(o); found {
 		return fmt.Sprintf("this node has not replaced node %s yet, which had the same address; see covey status", old)
@@ -80,8 +100,11 @@ func (a *assessor) problem(o observation, now time.Time) string {
 	if ids := a.matching(o, a.awaitsVote); len(ids) > 0 {
 		return "this node is still copying " + cluster.ShardList(ids) + ", which cannot lose a node until then"
 	}
-	if unlinked != "" {
-		return "this node and node " + unlinked + " have not reached each other yet"
+	if o.staleName {
+		return "the name that this node advertises does not resolve to it yet"
+	}
+	if !a.linked && o.unlinked != 0 {
+		return fmt.Sprintf("this node and node %s have not reached each other yet", o.unlinked)
 	}
 	return ""
 }
@@ -108,35 +131,45 @@ func predecessor(o observation) (covey.NodeID, bool) {
 	return 0, false
 }
 
-// vote returns this node's entry in a shard's last report, if it votes there.
-func (a *assessor) vote(o observation, id covey.ShardID) (admin.Replica, bool) {
-	for _, r := range a.shards[id].Replicas {
-		if r.Node == o.self.String() && !r.Learner {
-			return r, true
+// voters returns the nodes that vote in a shard. The local replica may have missed the latest change, so
+// it counts only until the leader has reported.
+func (a *assessor) voters(o observation, id covey.ShardID) (nodes []string) {
+	sh, reported := a.shards[id]
+	if !reported {
+		for _, node := range o.local[id].Voters {
+			nodes = append(nodes, node.String())
 		}
 	}
-	return admin.Replica{}, false
+	for _, r := range sh.Replicas {
+		if !r.Learner {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
+
+func (a *assessor) votes(o observation, id covey.ShardID) bool {
+	return slices.Contains(a.voters(o, id), o.self.String())
 }
 
 func (a *assessor) faulty(o observation, id covey.ShardID) bool {
 	g := o.local[id]
-	_, votes := a.vote(o, id)
-	if !votes && !slices.Contains(g.Voters, o.self) {
-		return false
-	}
-	return g.Fault != nil || g.Restoring || slices.Contains(a.shards[id].Differ, o.self.String())
+	differs := slices.Contains(a.shards[id].Differ, o.self.String())
+	return a.votes(o, id) && (g.Fault != nil || g.Restoring || differs)
 }
 
 func (a *assessor) updateLagging(o observation, now time.Time) {
 	for id := range o.wanted {
-		r, votes := a.vote(o, id)
 		sh, reported := o.led[id]
+		reportedBehind := slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool {
+			return r.Node == o.self.String() && (r.Behind != nil || r.Copying)
+		})
 		// A leader with a slow link of its own reports followers that lack nothing.
-		accused := reported && (r.Behind != nil || r.Copying) && o.local[id].Applied < sh.Commit
+		lacksEntries := o.local[id].Applied < sh.Commit
 		switch {
-		case !votes:
+		case !a.votes(o, id):
 			delete(a.lagging, id)
-		case accused || slices.Contains(o.behind, id):
+		case reportedBehind && lacksEntries, slices.Contains(o.behind, id):
 			a.lagging[id] = now
 		case reported && now.Sub(a.lagging[id]) >= recoveryTime:
 			delete(a.lagging, id)
@@ -148,36 +181,13 @@ func (a *assessor) updateLagging(o observation, now time.Time) {
 // ones. A replica that merely moves here, or replaces that of a dead node, does not count.
 func (a *assessor) awaitsVote(o observation, id covey.ShardID) bool {
 	grows := len(o.active) >= minVoters && (id == covey.DirectoryShard || o.replicas >= minVoters)
-	sh, reported := a.shards[id]
-	_, votes := a.vote(o, id)
-	if !grows || !reported || votes || !slices.Contains(o.active, o.self) {
+	if !grows || a.votes(o, id) || !slices.Contains(o.active, o.self) {
 		return false
 	}
-	voters := 0
-	for _, r := range sh.Replicas {
-		if !r.Learner {
-			voters++
-		}
+	_, reported := a.shards[id]
+	if !reported && o.local[id].Leader == 0 {
+		return false // this node cannot help a shard without a leader
 	}
 	planned := len(o.wanted[id]) >= minVoters
-	return voters < minVoters && (!planned || slices.Contains(o.wanted[id], o.self))
-}
-
-// unlinked returns a working node with which this one has had no link in both directions since it
-// started, or "". Two nodes that have restarted with new addresses may each reach only a third one
-// until DNS is current. A link that fails later is not held against either of them.
-func (a *assessor) unlinked(o observation) string {
-	sh, reported := a.shards[covey.DirectoryShard]
-	if a.linked || !reported {
-		return ""
-	}
-	_, current := o.led[covey.DirectoryShard]
-	for _, r := range sh.Replicas {
-		works := !r.Silent && r.Behind == nil && !r.Standby
-		if works && r.Node != o.self.String() && !o.linked[r.Node] {
-			return r.Node
-		}
-	}
-	a.linked = current
-	return ""
+	return len(a.voters(o, id)) < minVoters && (!planned || slices.Contains(o.wanted[id], o.self))
 }

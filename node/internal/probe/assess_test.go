@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,11 +19,10 @@ const self, leader, third, fourth covey.NodeID = 1, 2, 3, 4
 func healthyCluster() observation {
 	all := []covey.NodeID{self, leader, third}
 	o := observation{
-		self: self, replicas: 3, active: all, spaceElsewhere: true,
+		self: self, replicas: 3, active: all, spaceElsewhere: true, reported: true,
 		wanted: make(map[covey.ShardID][]covey.NodeID),
 		local:  make(map[covey.ShardID]replica.Status),
 		led:    make(map[covey.ShardID]admin.Shard),
-		linked: map[string]bool{leader.String(): true, third.String(): true},
 	}
 	for id := range covey.ShardID(2) {
 		o.wanted[id] = all
@@ -61,7 +61,6 @@ func TestProblem(t *testing.T) {
 		{"another node is down", func(o *observation) {
 			o.led[0].Replicas[2].Silent = true
 			o.led[1].Replicas[2].Behind = new(time.Now())
-			delete(o.linked, third.String())
 		}, ""},
 		{"no leaders", func(o *observation) { clear(o.led) }, ""},
 		{"stopped replica", func(o *observation) { o.local[1] = replica.Status{Fault: covey.Corrupt} }, "shard 1 has stopped"},
@@ -95,7 +94,16 @@ func TestProblem(t *testing.T) {
 			o.led[1].Replicas[0].Learner = true
 			o.led[1] = admin.Shard{Commit: 10, Replicas: append(o.led[1].Replicas, admin.Replica{Node: fourth.String()})}
 		}, ""},
-		{"no link to a working node", func(o *observation) { o.linked[third.String()] = false }, "have not reached each other"},
+		{"no link to a working node", func(o *observation) { o.unlinked = third }, "have not reached each other"},
+		{"stale name", func(o *observation) { o.staleName = true }, "does not resolve to it"},
+		{"lag without any report", func(o *observation) {
+			clear(o.led)
+			o.behind = []covey.ShardID{1}
+		}, "lags behind in shard 1"},
+		{"growing without any report", func(o *observation) {
+			clear(o.led)
+			o.local[1] = replica.Status{Leader: leader}
+		}, "still copying shard 1"},
 	} {
 		o := healthyCluster()
 		tt.change(&o)
@@ -132,9 +140,34 @@ func TestLaterLossOfALinkIsIgnored(t *testing.T) {
 	var a assessor
 	o := healthyCluster()
 	a.problem(o, time.Now())
-	clear(o.linked)
+	o.unlinked = third
 	if got := a.problem(o, time.Now()); got != "" {
 		t.Errorf("got %q, want no problem", got)
+	}
+}
+
+func TestMissingLinks(t *testing.T) {
+	everyone := []covey.NodeID{self, leader, third}
+	ledByThird := []admin.Shard{{Leader: third.String()}}
+	ledWithoutThird := []admin.Shard{{Leader: leader.String(), Replicas: []admin.Replica{{Node: third.String(), Silent: true}}}}
+	for _, tt := range []struct {
+		name      string
+		ofLeader  report
+		connected []covey.NodeID
+		want      covey.NodeID
+	}{
+		{"all linked", report{Reaches: everyone}, everyone, 0},
+		{"third node is down", report{Reaches: everyone[:2]}, everyone[:2], 0},
+		{"only the leader reaches it", report{Reaches: everyone}, everyone[:2], third},
+		{"link in one direction", report{Reaches: everyone[1:]}, everyone, leader},
+		{"older version follows it", inferReport(leader, ledByThird), everyone[:2], third},
+		{"older version does not hear it", inferReport(leader, ledWithoutThird), everyone[:2], 0},
+	} {
+		o := healthyCluster()
+		o.addLinks(map[covey.NodeID]report{leader: tt.ofLeader}, func(id covey.NodeID) bool { return slices.Contains(tt.connected, id) })
+		if o.unlinked != tt.want {
+			t.Errorf("%s: got node %s, want %s", tt.name, o.unlinked, tt.want)
+		}
 	}
 }
 

@@ -55,11 +55,13 @@ const (
 // A Probe checks this node. Its methods may be called concurrently.
 type Probe struct {
 	cfg      Config
+	started  time.Time
 	requests chan struct{}
 
 	// Only Run uses these.
-	assessor assessor
-	peers    map[covey.NodeID]state // as last reported
+	assessor      assessor
+	peers         map[covey.NodeID]state // as last reported
+	nameIsCurrent bool
 
 	mu      sync.Mutex // guards the following
 	state   state
@@ -70,7 +72,7 @@ type Probe struct {
 
 // New returns a Probe and registers its handler for the queries of other nodes. Call Run to start it.
 func New(cfg Config) *Probe {
-	p := &Probe{cfg: cfg, requests: make(chan struct{}, 1), done: make(chan struct{})}
+	p := &Probe{cfg: cfg, started: time.Now(), requests: make(chan struct{}, 1), done: make(chan struct{})}
 	cfg.Links.Handle(cluster.MethodProbe, p.serveReport)
 	return p
 }
@@ -124,8 +126,8 @@ func (p *Probe) Check(ctx context.Context) (warning string, err error) {
 }
 
 func (p *Probe) check(ctx context.Context) {
-	reports := p.query(ctx)
-	problem := p.assessor.problem(p.observe(reports), time.Now())
+	o := p.observe(ctx)
+	problem := p.assessor.problem(o, time.Now())
 	if problem == "" {
 		p.store(healthy, "")
 		return

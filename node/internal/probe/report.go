@@ -1,13 +1,13 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
 	"sync"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/replica"
@@ -15,13 +15,20 @@ import (
 
 // A report is the reply to cluster.MethodProbe.
 type report struct {
-	State         state         `json:"state"`
-	ReachesCaller bool          `json:"reaches_caller"`
-	Shards        []admin.Shard `json:"shards"` // at least those that the node leads
+	State   state          `json:"state"`
+	Reaches []covey.NodeID `json:"reaches"` // the members to which the node has a link
+	Shards  []admin.Shard  `json:"shards"`  // at least those that the node leads
+
+	inferred bool // from the shards of an older version, so Reaches may be incomplete
 }
 
-func (p *Probe) serveReport(_ context.Context, from covey.NodeID, _ []byte) ([]byte, error) {
-	r := report{State: failing, ReachesCaller: p.cfg.Links.Connected(from), Shards: p.ledShards(p.cfg.Host.Status())}
+func (p *Probe) serveReport(context.Context, covey.NodeID, []byte) ([]byte, error) {
+	r := report{State: failing, Shards: p.ledShards(p.cfg.Host.Status())}
+	for _, m := range p.cfg.Directory.Nodes() {
+		if p.cfg.Links.Connected(m.ID) {
+			r.Reaches = append(r.Reaches, m.ID)
+		}
+	}
 	if p.cfg.Ready() == nil {
 		p.mu.Lock()
 		r.State = p.reportedLocked()
@@ -32,7 +39,6 @@ func (p *Probe) serveReport(_ context.Context, from covey.NodeID, _ []byte) ([]b
 
 // ledShards describes the groups that this node leads, with only the fields that an assessor reads.
 func (p *Probe) ledShards(groups []replica.Status) (shards []admin.Shard) {
-	standbys := p.cfg.Directory.Standbys().Nodes()
 	differing := p.cfg.Member.Differing()
 	for _, g := range groups {
 		if g.Leader != p.cfg.Self {
@@ -40,10 +46,9 @@ func (p *Probe) ledShards(groups []replica.Status) (shards []admin.Shard) {
 		}
 		sh := admin.Shard{ID: g.Group, Leader: g.Leader.String(), Term: g.Term, Commit: g.Committed}
 		for _, id := range slices.Concat(g.Voters, g.Learners) {
-			r := admin.Replica{Node: id.String(), Learner: !slices.Contains(g.Voters, id), Standby: slices.Contains(standbys, id)}
+			r := admin.Replica{Node: id.String(), Learner: !slices.Contains(g.Voters, id)}
 			for _, f := range g.Followers {
 				if f.Node == id {
-					r.Silent = !f.Active
 					r.Copying = f.Snapshot
 				}
 			}
@@ -62,36 +67,36 @@ func (p *Probe) ledShards(groups []replica.Status) (shards []admin.Shard) {
 	return shards
 }
 
-// query returns the reports of the other nodes that respond, and updates p.peers. A connected node that
-// does not respond keeps its state, since the fault may well be on this side.
+// query returns the reports of the other nodes that respond, and updates p.peers. A connected node whose
+// report times out keeps its state, since the slow link may well be this node's.
 func (p *Probe) query(ctx context.Context) map[covey.NodeID]report {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	reports := make(map[covey.NodeID]report)
 	states := make(map[covey.NodeID]state)
-	var mu sync.Mutex // guards reports
+	var mu sync.Mutex // guards reports and states
 	var queries sync.WaitGroup
 	for _, m := range p.cfg.Directory.Nodes() {
 		if m.ID == p.cfg.Self || !p.cfg.Links.Connected(m.ID) {
 			continue
 		}
-		states[m.ID] = healthy
-		if s, known := p.peers[m.ID]; known {
-			states[m.ID] = s
-		}
 		queries.Go(func() {
 			r, err := p.fetch(ctx, m.ID)
-			if err != nil {
-				return
-			}
 			mu.Lock()
 			defer mu.Unlock()
-			reports[m.ID] = r
+			switch {
+			case err == nil:
+				reports[m.ID] = r
+				states[m.ID] = r.State
+			case ctx.Err() != nil:
+				states[m.ID] = cmp.Or(p.peers[m.ID], healthy)
+			}
 		})
 	}
 	queries.Wait()
-	for id, r := range reports {
-		states[id] = r.State
+	// A permanent standby is at another site, and does not get this site's clients.
+	for _, id := range p.cfg.Directory.Standbys().Permanent {
+		delete(states, id)
 	}
 	p.peers = states
 	return reports
@@ -108,45 +113,28 @@ func (p *Probe) fetch(ctx context.Context, id covey.NodeID) (r report, err error
 	if err != nil {
 		return r, err
 	}
-	r = report{State: healthy, ReachesCaller: true}
-	err = json.Unmarshal(b, &r.Shards)
-	return r, err
+	var shards []admin.Shard
+	err = json.Unmarshal(b, &shards)
+	return inferReport(id, shards), err
 }
 
-// observe collects what an assessor needs. It reads the local replicas after the leaders have reported,
-// so a replica that keeps up has reached the commit index in the report.
-func (p *Probe) observe(reports map[covey.NodeID]report) observation {
-	groups := p.cfg.Host.Status()
-	o := observation{
-		self:     p.cfg.Self,
-		replicas: p.cfg.Directory.Settings().Replicas,
-		local:    make(map[covey.ShardID]replica.Status),
-		led:      make(map[covey.ShardID]admin.Shard),
-		linked:   make(map[string]bool),
-		full:     p.cfg.Links.DiskFull(p.cfg.Self),
-	}
-	o.wanted, _ = p.cfg.Directory.ShardMap()
-	for _, g := range groups {
-		o.local[g.Group] = g
-		if _, behind := p.cfg.Member.Behind(g.Group, p.cfg.Self); behind {
-			o.behind = append(o.behind, g.Group)
+// inferReport concludes from a node's shards that it reaches their leaders, and the responding followers
+// of those that it leads.
+func inferReport(from covey.NodeID, shards []admin.Shard) report {
+	reached := make(map[string]bool)
+	for _, sh := range shards {
+		reached[sh.Leader] = true
+		for _, r := range sh.Replicas {
+			if sh.Leader == from.String() && !r.Silent {
+				reached[r.Node] = true
+			}
 		}
 	}
-	o.addLed(p.cfg.Self, p.ledShards(groups))
-	for id, r := range reports {
-		o.addLed(id, r.Shards)
-		o.linked[id.String()] = r.ReachesCaller
-	}
-	standbys := p.cfg.Directory.Standbys().Permanent
-	for _, m := range p.cfg.Directory.Nodes() {
-		if m.State != directory.Active || slices.Contains(standbys, m.ID) {
-			continue
-		}
-		o.active = append(o.active, m.ID)
-		if p.cfg.Links.Connected(m.ID) && !p.cfg.Links.DiskFull(m.ID) {
-			o.spaceElsewhere = true
+	r := report{State: healthy, Shards: shards, inferred: true}
+	for name := range reached {
+		if id, err := covey.ParseNodeID(name); err == nil {
+			r.Reaches = append(r.Reaches, id)
 		}
 	}
-	o.predecessors = slices.DeleteFunc(p.cfg.Links.Namesakes(p.cfg.Self), func(m directory.Node) bool { return p.cfg.Links.Connected(m.ID) })
-	return o
+	return r
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -61,18 +60,14 @@ type stopVerdict struct {
 
 // Run checks the cluster until the nodes can stop, or the time is up.
 func (c *nodeOKToStopCmd) Run(ctx context.Context, io stdio) error {
+	if c.IfExists && !hostExists(ctx, c.URL) {
+		return c.print(io, stopVerdict{OK: true, Reasons: []string{}, Outages: []quorum.Outage{}})
+	}
 	deadline := time.Now().Add(time.Duration(c.Wait))
 	var earlier *admin.Status
 	var shown string
-	for first := true; ; first = false {
+	for {
 		status, err := c.status(ctx)
-		// Any DNS error counts, because a resolver without Internet access cannot confirm that a short
-		// name does not exist.
-		_, unresolved := errors.AsType[*net.DNSError](err)
-		if c.IfExists && first && unresolved && ctx.Err() == nil {
-			io.warn("%v", err)
-			return c.print(io, stopVerdict{OK: true, Reasons: []string{}, Outages: []quorum.Outage{}})
-		}
 		expired := !time.Now().Before(deadline)
 		var reason string
 		if err != nil {
@@ -112,7 +107,7 @@ func (c *nodeOKToStopCmd) status(ctx context.Context) (s admin.Status, err error
 		s, err = call(ctx, c.dataFlags, ops.NodeStatus, admin.Empty{})
 	}
 	if err == nil && s.Reason == control.ErrRemoved.Error() {
-		err = fmt.Errorf("node %s was removed from the cluster, and does not know its state: ask another node", admin.NodeLabel(s.Node, s.Hostname))
+		err = fmt.Errorf("node %s was removed from the cluster, and does not know its state: query another node", admin.NodeLabel(s.Node, s.Hostname))
 	}
 	return s, err
 }
@@ -181,7 +176,7 @@ func explainOutage(s admin.Status, o quorum.Outage) string {
 		text += ", which stops all accounts"
 	}
 	if len(o.Missing) > 0 {
-		text += "; down, lagging or out of disk space: " + describeNodes(s, o.Missing)
+		text += "; not ready, lagging or out of disk space: " + describeNodes(s, o.Missing)
 	}
 	if slices.ContainsFunc(s.Peers, func(p admin.Peer) bool { return p.Main && slices.Contains(o.Without, p.Node) }) {
 		text += "; in a pair only the standby can stop: name it, after `covey cluster switch` if need be"
@@ -220,7 +215,7 @@ func (c *nodeOKToStopCmd) print(io stdio, v stopVerdict) (err error) {
 		err = io.json(v)
 	case !v.OK: // the error has the reasons
 	case v.Members == 0:
-		fmt.Fprintln(io.out, "there is no cluster to check")
+		fmt.Fprintln(io.out, "there is no cluster to check: the host name in --url does not resolve")
 	case c.MembersOnly:
 		fmt.Fprintln(io.out, "the cluster has", plural(v.Members, "member"))
 	case len(c.Nodes) == 0:

@@ -116,7 +116,7 @@ func TestStatusOfAReadyNodeIsPreferred(t *testing.T) {
 	if got, err := fetchBestStatus(t.Context(), u, []netip.Addr{ip, ip, ip}); err != nil || !got.Ready {
 		t.Errorf("got %q and %v, want the ready node", got.Reason, err)
 	}
-	if got := fails(t, "", "node", "ok-to-stop", "--url", serveStatus(t, removed)); !strings.Contains(got, "ask another node") {
+	if got := fails(t, "", "node", "ok-to-stop", "--url", serveStatus(t, removed)); !strings.Contains(got, "query another node") {
 		t.Errorf("a removed node alone: %q", got)
 	}
 }

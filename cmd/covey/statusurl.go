@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )
@@ -39,6 +40,24 @@ func statusURL(text string) (*url.URL, error) {
 		u = u.JoinPath("status.json")
 	}
 	return u, nil
+}
+
+// hostExists reports whether the host name of a valid URL resolves. A resolver without Internet access
+// cannot confirm that a short name does not exist, so an error that lasts counts as that answer.
+func hostExists(ctx context.Context, text string) bool {
+	const patience, retryInterval = 30 * time.Second, time.Second
+	u, _ := statusURL(text)
+	for start := time.Now(); time.Since(start) < patience; {
+		_, err := net.DefaultResolver.LookupNetIP(ctx, "ip", u.Hostname())
+		dnsErr, failed := errors.AsType[*net.DNSError](err)
+		if failed && dnsErr.IsNotFound {
+			return false
+		}
+		if !failed || !ctxtime.Sleep(ctx, retryInterval) {
+			return true // if ctx has ended, the next request reports that
+		}
+	}
+	return false
 }
 
 // fetchStatus returns the status of one of the nodes that a URL's host name resolves to. It prefers a

@@ -348,6 +348,7 @@ type Peer struct {
 	DiskFull    bool      `json:"disk_full,omitempty"` // it accepts no mail, and other nodes lead its shards
 
 	Unresponsive bool      `json:"unresponsive,omitempty"` // its state is alive, but it did not answer this request within a second
+	NotReady     string    `json:"not_ready,omitempty"`    // why another node fails /readyz; empty if it did not respond or runs an older release
 	Move         *NodeMove `json:"move,omitempty"`         // the progress of a draining node
 	Removing     bool      `json:"removing,omitempty"`     // the responding node will remove it when it is drained
 

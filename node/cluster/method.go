@@ -45,6 +45,7 @@ const (
 	MethodLastLogins                                       // accounts → the time of their last logins on the node, as JSON
 	methodLineage                                          // before joining: see lineage.Checker.Serve
 	MethodProbe                                            // empty → the node's part in /readyz?replicas, as JSON; see node/internal/probe
+	MethodHealth                                           // empty → the node's admin.Health, as JSON
 	MethodFetch           = peer.FirstBulk                 // a chunk of a snapshot
 	MethodPart            = peer.FirstBulk + 1             // partRequest → one storage chunk of a message
 	MethodQuota           = peer.FirstBulk + 2             // accounts over quota; see quota.Board.Serve

@@ -144,6 +144,7 @@ type Server struct {
 const (
 	statsMethod      = peers.Method[admin.HistoryRequest, []admin.Point](cluster.MethodStats)
 	diskUsageMethod  = peers.Method[admin.Empty, *admin.DiskUsage](cluster.MethodDiskUsage)
+	healthMethod     = peers.Method[admin.Empty, admin.Health](cluster.MethodHealth)
 	traceMethod      = peers.Method[maillog.Query, traceReply](cluster.MethodTrace)
 	outgoingMethod   = peers.Method[admin.OutgoingRequest, admin.OutgoingPage](cluster.MethodLeaving)
 	sessionsMethod   = peers.Method[sessionsQuery, history.Logons](cluster.MethodSessions)
@@ -175,6 +176,7 @@ func New(cfg Config) *Server {
 	}
 	statsMethod.Handle(s.peers, s.serveStats)
 	diskUsageMethod.Handle(s.peers, s.serveDiskUsage)
+	healthMethod.Handle(s.peers, func(ctx context.Context, _ admin.Empty) (admin.Health, error) { return s.Health(ctx), nil })
 	traceMethod.Handle(s.peers, s.serveTrace)
 	outgoingMethod.Handle(s.peers, s.localOutgoingPage)
 	lastLoginsMethod.Handle(s.peers, s.serveLastLogins)

@@ -137,7 +137,16 @@ func (s *Server) describePeers(ctx context.Context, shards []admin.Shard, report
 	defer cancel()
 	var loads map[covey.NodeID]membership.Load
 	var usages map[covey.NodeID]*admin.DiskUsage
+	var health map[covey.NodeID]admin.Health
 	var loading sync.WaitGroup
+	loading.Go(func() {
+		health = peers.QueryOthers(ctx, s.peers, func(ctx context.Context, m directory.Node) (admin.Health, error) {
+			if !s.cfg.Links.Connected(m.ID) {
+				return admin.Health{}, peers.ErrSkipped
+			}
+			return healthMethod.Call(ctx, s.peers, m.ID, admin.Empty{})
+		})
+	})
 	loading.Go(func() { usages = s.diskUsages(ctx) })
 	loading.Go(func() { loads = s.cfg.Links.Loads(ctx) })
 	names := s.peers.Hostnames(ctx)
@@ -167,6 +176,7 @@ func (s *Server) describePeers(ctx context.Context, shards []admin.Shard, report
 			p.State, p.Since = "refused", since
 		}
 		p.Disk = usages[m.ID]
+		p.NotReady = health[m.ID].Reason
 		p.Unresponsive = p.State == membership.Alive.String() && reports[m.ID] == nil
 		if m.State == directory.Draining {
 			p.Move, p.Removing = new(s.progressIn(m.ID, shards)), s.removals.has(m.ID)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
@@ -144,6 +145,18 @@ func TestRemovedNodeJoinsAtItsNextStart(t *testing.T) {
 	if len(kept) != 1 {
 		t.Error("the old data was not kept")
 	}
+}
+
+// A node that has been told to stop keeps serving for [node] drain, so only its readiness shows it.
+func TestStatusShowsANodeThatIsStopping(t *testing.T) {
+	takesLong(t)
+	c := Started(t, 3, Options{Shards: 2, Configure: func(cfg *node.Config) { cfg.Node.Drain = node.Duration(10 * time.Second) }})
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	stopping.Go(c.nodes[2].Stop)
+	c.WaitFor("the status shows it", func() bool {
+		return slices.ContainsFunc(c.nodes[0].Status().Peers, func(p admin.Peer) bool { return strings.Contains(p.NotReady, "stopping") })
+	})
 }
 
 func TestFullDisksLeaveNodesReady(t *testing.T) {

@@ -1,6 +1,5 @@
 // Package quorum works out from a node's status what would stop if some nodes did. It does no I/O, and
-// reads only fields that all versions with /status.json report, so that it can check a cluster before
-// an upgrade.
+// also understands the status of older versions, so that it can check a cluster before an upgrade.
 package quorum
 
 import (
@@ -109,7 +108,7 @@ func (v View) usable(node string) bool {
 	}
 	p := v.Status.Peers[i]
 	switch {
-	case p.Unresponsive, node == v.Status.Node && !v.Status.Ready:
+	case p.Unresponsive, p.NotReady != "", node == v.Status.Node && !v.Status.Ready:
 		return false
 	case p.DiskFull && slices.ContainsFunc(v.Status.Peers, hasSpace):
 		return false // if all disks are full, stopping a node changes nothing about that

@@ -53,6 +53,7 @@ func TestAnyOneNode(t *testing.T) {
 		{"differs", func(s *admin.Status, _ *admin.Replica, _ *admin.Peer) { s.Shards[1].Differ = []string{"c"} }, "ab"},
 		{"restoring", func(s *admin.Status, _ *admin.Replica, _ *admin.Peer) { s.Shards[1].Restoring = []string{"c"} }, "ab"},
 		{"frozen", func(_ *admin.Status, _ *admin.Replica, p *admin.Peer) { p.Unresponsive = true }, "ab"},
+		{"stopping", func(_ *admin.Status, _ *admin.Replica, p *admin.Peer) { p.NotReady = "stopping" }, "ab"},
 		{"left", func(_ *admin.Status, _ *admin.Replica, p *admin.Peer) { p.State = "left" }, "ab"},
 		{"dead", func(_ *admin.Status, _ *admin.Replica, p *admin.Peer) { p.State = "dead" }, "ab"},
 		{"full disk", func(_ *admin.Status, _ *admin.Replica, p *admin.Peer) { p.DiskFull = true }, "ab"},

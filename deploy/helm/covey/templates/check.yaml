@@ -55,8 +55,8 @@ spec:
 {{- if .Values.check.enabled }}
   {{- $existing := include "covey.existing" . | fromJson }}
 
-  {{- /* An adoption is an installation, and a tool that renders the chart offline cannot tell them apart. */}}
-  {{- $optional := and .Release.IsInstall (not $existing) }}
+  {{- /* There may be no cluster yet, even at an upgrade, if the installation failed. An offline render cannot tell. */}}
+  {{- $optional := not $existing }}
 
   {{- /* A single node can never stop without an outage, and must still be able to upgrade and grow. */}}
   {{- $running := dig "spec" "replicas" .Values.replicas $existing }}

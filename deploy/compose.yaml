@@ -3,7 +3,7 @@
 #   docker compose -f deploy/compose.yaml up -d --build
 #   docker compose -f deploy/compose.yaml exec node1 /covey status
 #
-# A new cluster applies setup/setup.toml, which creates the operator admin@example.org. This prints
+# A new cluster applies setup/setup.toml, which creates the operator admin@example.com. This prints
 # the password that the "password" service has generated for it:
 #
 #   docker compose -f deploy/compose.yaml exec node1 /covey secret password --show /secret/operator.password

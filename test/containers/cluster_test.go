@@ -165,9 +165,9 @@ func (c *cluster) awaitSettled() {
 	})
 }
 
-// addUser creates user, as soon as its domain exists.
+// addUser creates user and its domain.
 func (c *cluster) addUser() {
 	c.t.Helper()
-	waitFor(c.t, "the domain exists", func() bool { return strings.Contains(c.covey("node1", "", "domain", "list"), "example.org") })
+	c.follow("docker compose exec node1 /covey domain add example.org")
 	c.followWithInput("secret\n", "docker compose exec node1 /covey user add alice@example.org")
 }

@@ -143,7 +143,7 @@ func (c *cluster) logIn(port, path, address, password string) string {
 }
 
 // firstOperator is the account that a new cluster creates.
-const firstOperator = "admin@example.org"
+const firstOperator = "admin@example.com"
 
 // logInAsFirstOperator uses the generated password, and then removes the account.
 func (c *cluster) logInAsFirstOperator() {

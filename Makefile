@@ -92,7 +92,7 @@ scenarios-long:
 pods:
 	COVEY_SCENARIOS=1 go test -count=1 -timeout 30m -v ./test/pods $(PODS)
 
-# The same, with longer waits in the small scenarios.
+# The same, with DNS answers that are stale for 30 s, as in Kubernetes.
 pods-long:
 	$(MAKE) pods PODS='-pods.nightly $(PODS)'
 

@@ -3,6 +3,7 @@ package pods
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestLifecycle takes one cluster through everything that an operator does to it, under load.
@@ -10,7 +11,8 @@ func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	isolate(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.dns.stale = dnsCacheTTL // with less, a pod's name would be current before the next pod stops
+		// With less, a pod's name would be current before the next pod has stopped, whatever the probe does.
+		c.dns.stale = max(c.dns.stale, 20*time.Second)
 		three := renderChart(t)
 		five := renderChart(t, "replicas=5")
 		if *releasedBinary == "" {

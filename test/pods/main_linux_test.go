@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	nightly        = flag.Bool("pods.nightly", false, "in TestEvents, keep DNS answers stale for 30 s instead of 10 s, and watch each state for longer")
+	nightly        = flag.Bool("pods.nightly", false, "keep DNS answers stale for 30 s, as Kubernetes does, and watch each state for longer")
 	logDir         = flag.String("pods.logs", "", "keep the logs of the pods in this `directory`")
 	currentBinary  = flag.String("pods.binary", "", "test this `binary` instead of building one")
 	releasedBinary = flag.String("pods.released", "", "upgrade from this `binary` instead of building "+releasedCommit)

@@ -164,7 +164,7 @@ func TestApplyInvalidFileChangesNothing(t *testing.T) {
 		{"[[account]]\naddress = 'a@example.org'\npassword_file = 'weak'\n[settings]\nstrict_passwords = true", 3, "too common"},
 		{"[[account]]\naddress = 'a@example.org'\nrole = 'domain-admin'\ndomains = ['unknown.example']", 4, "does not exist"},
 		{"[[account]]\naddress = 'a@example.org'\ninvite = true", 3, "no node serves HTTPS"},
-		{"[[account]]\naddress = 'a@example.org'\ninvite_to = 'admin@example.org'", 3, "outside address"},
+		{"[[account]]\naddress = 'a@example.org'\ninvite_to = 'admin@example.org'", 3, "external address"},
 		{"[[alias]]\naddress = 'admin@example.org'\ntargets = ['user@have.example']", 2, "also declared"},
 		{"[[alias]]\naddress = 'user@have.example'\ntargets = ['admin@example.org']", 2, "is an account"},
 		{"[[alias]]\naddress = 'a@example.org'\ntargets = [\n'nobody@example.org']", 4, "does not exist"},
@@ -176,6 +176,7 @@ func TestApplyInvalidFileChangesNothing(t *testing.T) {
 		{"[[alias]]\naddress = 'a@example.org'\ntargets = [" + wide.String() + "]", 2, "too large"},
 		{deep.String() + "[[account]]\naddress='a11@example.org'", 2, "nested"},
 		{"[backup]\nevery = '2h'", 1, "needs the keys"},
+		{"[backup]\nevery = '1h'", 1, "needs the keys"}, // the default
 		{"[backup]\nto = 'backups'\nkey_file = 'missing.key'", 3, "never generated"},
 	} {
 		got := fails(t, "", "apply", f.write("setup.toml", applyBase+c.text), "--data", f.data)

@@ -20,6 +20,8 @@ import (
 // storeTimeout limits the inspection and the creation of a repository.
 const storeTimeout = time.Minute
 
+const needsDestination = "the cluster has no backup setting yet, so [backup] needs the keys to and key_file"
+
 var errForeignRuns = errors.New("the repository holds only other clusters' backups")
 
 func (p *plan) planBackup(ctx context.Context, want *setupfile.Backup) {
@@ -44,8 +46,8 @@ func (p *plan) planBackup(ctx context.Context, want *setupfile.Backup) {
 	differences := scheduleDifferences(want, current)
 	target, secrets, differs := p.destination(want, current)
 	switch {
-	case !differs && status.Setting == nil && len(differences) > 0:
-		p.problems.Add(want.Line, "the cluster has no backup setting yet, so [backup] needs the keys to and key_file")
+	case !differs && status.Setting == nil:
+		p.problems.Add(want.Line, needsDestination)
 	case differs && status.Inherited: // storing a destination would make the setting this cluster's own
 		p.skip(want.Target.Line, "the backup destination is left as it is until backups are resumed")
 	case differs:

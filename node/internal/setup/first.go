@@ -81,7 +81,10 @@ func (f *First) takeOverIfLost(ctx context.Context, state pending) {
 	if f.Connected(state.Node) {
 		f.lastContact = time.Now()
 	}
-	if f.File == "" || time.Since(f.lastContact) < takeOverAfter {
+	// A node without a file takes over only to cancel, so it waits until the other node cannot return.
+	responsible, _ := f.Directory.Node(state.Node)
+	mayTakeOver := f.File != "" || responsible.State == directory.Removed
+	if !mayTakeOver || time.Since(f.lastContact) < takeOverAfter {
 		return
 	}
 	f.Logger.Info("continuing the set-up of the new cluster in place of an unreachable node", "unreachable", state.Node.String())
@@ -142,6 +145,9 @@ func (f *First) attempt(ctx context.Context, a *Applier, doc setupfile.Document,
 	}
 	backupOnly := setupfile.Document{Name: doc.Name, Backup: doc.Backup}
 	if !state.BackupOnly {
+		if doc.Backup != nil && !doc.Backup.Target.IsSet() && !past.backupSet {
+			return fmt.Errorf("%s: line %d: %s", f.File, doc.Backup.Line, needsDestination)
+		}
 		doc.Backup = nil
 		skipped, err := applyPart(ctx, a, doc, past)
 		if err != nil {
@@ -213,9 +219,13 @@ func (f *First) Warnings() []admin.Finding {
 	if !ok || state.Error == "" {
 		return nil
 	}
+	fix := "correct the cause, and the file is applied automatically"
+	if state.BackupOnly {
+		fix = "correct the cause, and [backup] is applied automatically; the rest of the file has been applied, so changes there need `covey apply`"
+	}
 	return []admin.Finding{{
 		Check: "setup", Status: admin.FindingProblem,
 		Message: "the set-up of the new cluster is not finished: " + state.Error,
-		Fix:     "correct the cause, and the file is applied automatically; to cancel instead, restart the nodes without [cluster] setup_file",
+		Fix:     fix + "; to cancel instead, restart the nodes without [cluster] setup_file",
 	}}
 }

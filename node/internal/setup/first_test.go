@@ -118,6 +118,33 @@ func TestCorrectedFileIsAppliedAfterCrash(t *testing.T) {
 	conn.Close()
 }
 
+func TestBackupWithoutDestinationAppliesNothing(t *testing.T) {
+	f := newFixture(t, valid+"[backup]\nevery = '1h'\n")
+	n := f.start()
+	f.awaitProblem(n, "line 7")
+	f.wantAccounts(n)
+}
+
+func TestSetupOfRemovedFounderIsCanceled(t *testing.T) {
+	servertest.TakesLong(t)
+	f := newFixture(t, invalid)
+	founder := f.start()
+	for range 3 {
+		n := f.Node()
+		n.Config.Cluster.SetupFile = ""
+		n.Start()
+	}
+	f.Settle()
+	other := f.Nodes()[1]
+	f.awaitProblem(other, "line 7")
+	founder.Kill()
+	f.WaitFor("the founder is removed", func() bool {
+		m, err := nodetest.Run(t.Context(), other, ops.NodeRemove, admin.NodeRequest{Node: founder.Name()})
+		return err == nil && m.Done
+	})
+	f.awaitProblem(other, "")
+}
+
 func TestOnlyNewClusterIsSetUp(t *testing.T) {
 	for name, prepare := range map[string]func(*fixture, *nodetest.Node){
 		"finished": func(f *fixture, n *nodetest.Node) {

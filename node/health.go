@@ -81,14 +81,20 @@ func (h health) serveReady(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveHealth gives the metrics listeners all their routes.
-func (n *Node) serveHealth() {
-	p := probe.New(probe.Config{
+// startProbe runs before startAdmin, because other nodes take one that describes its shards but has no
+// probe for an older version.
+func (n *Node) startProbe(context.Context) error {
+	n.probe = probe.New(probe.Config{
 		Self: n.dataDir.ID, Links: n.links, Member: n.member, Host: n.engine.host, Directory: n.engine.directory, Ready: n.readyErr, Logger: n.log,
 	})
-	n.background.Go(func() { p.Run(n.work) })
+	n.background.Go(func() { n.probe.Run(n.work) })
+	return nil
+}
+
+// serveHealth gives the metrics listeners all their routes.
+func (n *Node) serveHealth() {
 	h := health{
-		reg: n.metrics, ready: n.readyErr, replicas: p.Check, warnings: n.warnings, debug: n.cfg.Node.Debug,
+		reg: n.metrics, ready: n.readyErr, replicas: n.probe.Check, warnings: n.warnings, debug: n.cfg.Node.Debug,
 		status: func(ctx context.Context) (any, error) { return n.control.Status(ctx, admin.Empty{}) },
 	}
 	n.startup.started.Store(new(h.handler()))

@@ -59,6 +59,12 @@ func TestGossipFollowsTheName(t *testing.T) {
 	if got, want := gossips(n), netip.AddrPortFrom(*addr.Load(), current.Port()); got != want.String() {
 		t.Fatalf("it gossips at %s, want %s", got, want)
 	}
+	if n.links.NameIsCurrent(t.Context()) {
+		t.Error("the previous address counts as current")
+	}
 	addr.Store(new(current.Addr()))
+	if !n.links.NameIsCurrent(t.Context()) {
+		t.Error("the current address counts as stale")
+	}
 	waitFor(t, "it gossips at its current address", func() bool { return gossips(n) == current.String() })
 }

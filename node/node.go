@@ -27,6 +27,7 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/control"
 	"github.com/covey-mail/covey/node/folder"
+	"github.com/covey-mail/covey/node/internal/probe"
 	"github.com/covey-mail/covey/node/maillog"
 	"github.com/covey-mail/covey/node/recovery"
 	"github.com/covey-mail/covey/node/route"
@@ -56,6 +57,7 @@ type Node struct {
 	control *control.Server // administrative operations
 	servers servers
 	startup startup
+	probe   *probe.Probe
 	lmtp    lmtpAddrs // the nodes' LMTP addresses
 
 	agent      *recovery.Agent
@@ -128,7 +130,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 		n.startup.announce("comparing its history with the other nodes'"), n.checkHistory, n.checkMembership,
 		n.startup.announce("waiting for the shards to have leaders"), n.elect, n.finishRecovery, n.holdWithoutStandby,
 		n.startup.announce("starting its services"), n.bootstrap, n.startGossip,
-		n.startServices, n.startAdmin, n.startServers, n.startMember, n.startRenewal, n.startReplacer,
+		n.startServices, n.startProbe, n.startAdmin, n.startServers, n.startMember, n.startRenewal, n.startReplacer,
 	} {
 		if err := step(ctx); err != nil {
 			stopErr := n.halt(n.log.Debug) // log quietly, so that the error stands out

@@ -106,6 +106,22 @@ func (l *Links) advertisesName() bool {
 	return l.cfg.Transport == nil && l.cfg.Advertise != "" && err != nil && port != 0
 }
 
+// NameIsCurrent reports whether the name that this node advertises, if any, resolves to an address on
+// which it accepts peers.
+func (l *Links) NameIsCurrent(ctx context.Context) bool {
+	if l.cfg.alone() || !l.advertisesName() {
+		return true
+	}
+	ips, _ := l.resolve(ctx, l.cfg.Advertise) // a name that does not resolve is not current
+	for _, ln := range l.listeners {
+		bound := ln.Addr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+		if slices.Contains(ips, bound) || bound.IsUnspecified() && slices.ContainsFunc(ips, isLocalAddr) {
+			return true
+		}
+	}
+	return false
+}
+
 // movedFrom reports whether the ip:port that gossip advertises is no longer this node's address.
 func (l *Links) movedFrom(ctx context.Context, gossiped string) bool {
 	if !l.advertisesName() {

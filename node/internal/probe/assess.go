@@ -54,7 +54,8 @@ func (o *observation) addLed(from covey.NodeID, shards []admin.Shard) {
 func (o *observation) addLinks(reports map[covey.NodeID]report, connected func(covey.NodeID) bool) {
 	o.reported = len(reports) > 0
 	for from, r := range reports {
-		if !r.inferred && !slices.Contains(r.Reaches, o.self) && slices.Contains(o.active, from) {
+		// A node that does not serve clients may reach nobody, and that is not this node's fault.
+		if r.Serving && !slices.Contains(r.Reaches, o.self) && slices.Contains(o.active, from) {
 			o.unlinked = from
 		}
 		for _, id := range r.Reaches {

@@ -156,10 +156,11 @@ func TestMissingLinks(t *testing.T) {
 		connected []covey.NodeID
 		want      covey.NodeID
 	}{
-		{"all linked", report{Reaches: everyone}, everyone, 0},
-		{"third node is down", report{Reaches: everyone[:2]}, everyone[:2], 0},
-		{"only the leader reaches it", report{Reaches: everyone}, everyone[:2], third},
-		{"link in one direction", report{Reaches: everyone[1:]}, everyone, leader},
+		{"all linked", report{Serving: true, Reaches: everyone}, everyone, 0},
+		{"third node is down", report{Serving: true, Reaches: everyone[:2]}, everyone[:2], 0},
+		{"only the leader reaches it", report{Serving: true, Reaches: everyone}, everyone[:2], third},
+		{"link in one direction", report{Serving: true, Reaches: everyone[1:]}, everyone, leader},
+		{"the leader can dial nobody", report{Reaches: everyone[1:2]}, everyone, 0},
 		{"older version follows it", inferReport(leader, ledByThird), everyone[:2], third},
 		{"older version does not hear it", inferReport(leader, ledWithoutThird), everyone[:2], 0},
 	} {

@@ -3,30 +3,26 @@ package probe
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
-	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/replica"
 )
 
 // maxNameWait is how long after its start a node waits for its name to lead to it. Kubernetes caches
-// a pod's address for 30 seconds. Behind NAT, a node may never be able to reach itself by its name.
+// a pod's address for 30 seconds. Behind NAT, the name never resolves to an address of the node itself.
 const maxNameWait = 45 * time.Second
 
 // observe collects what an assessor needs. It reads the local replicas after the leaders have reported,
 // so a replica that keeps up has reached the commit index in the report.
 func (p *Probe) observe(ctx context.Context) observation {
-	var calling sync.WaitGroup
+	// Until the name is current, older versions cannot relay sessions to this node, and gossip takes it for dead.
 	if !p.nameIsCurrent {
-		calling.Go(func() { p.nameIsCurrent = time.Since(p.started) >= maxNameWait || p.reachesItself(ctx) })
+		p.nameIsCurrent = time.Since(p.started) >= maxNameWait || p.cfg.Links.NameIsCurrent(ctx)
 	}
 	reports := p.query(ctx)
-	calling.Wait()
-
 	links := p.cfg.Links
 	groups := p.cfg.Host.Status()
 	o := observation{
@@ -61,17 +57,4 @@ func (p *Probe) observe(ctx context.Context) observation {
 	o.addLinks(reports, links.Connected)
 	o.predecessors = slices.DeleteFunc(links.Namesakes(p.cfg.Self), func(m directory.Node) bool { return links.Connected(m.ID) })
 	return o
-}
-
-// reachesItself reports whether the address that this node advertises leads to it. Until it does, older
-// versions cannot relay sessions to this node, and gossip takes it for dead.
-func (p *Probe) reachesItself(ctx context.Context) bool {
-	addr := p.cfg.Links.Info().Peer
-	if addr == "" {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	_, from, _ := p.cfg.Links.CallAddr(ctx, addr, cluster.MethodHello, nil) // the certificate is enough
-	return from.Node == p.cfg.Self
 }

@@ -15,11 +15,10 @@ import (
 
 // A report is the reply to cluster.MethodProbe.
 type report struct {
+	Serving bool           `json:"serving"` // it passes plain /readyz; false for an older version
 	State   state          `json:"state"`
 	Reaches []covey.NodeID `json:"reaches"` // the members to which the node has a link
 	Shards  []admin.Shard  `json:"shards"`  // at least those that the node leads
-
-	inferred bool // from the shards of an older version, so Reaches may be incomplete
 }
 
 func (p *Probe) serveReport(context.Context, covey.NodeID, []byte) ([]byte, error) {
@@ -29,7 +28,8 @@ func (p *Probe) serveReport(context.Context, covey.NodeID, []byte) ([]byte, erro
 			r.Reaches = append(r.Reaches, m.ID)
 		}
 	}
-	if p.cfg.Ready() == nil {
+	r.Serving = p.cfg.Ready() == nil
+	if r.Serving {
 		p.mu.Lock()
 		r.State = p.reportedLocked()
 		p.mu.Unlock()
@@ -130,7 +130,7 @@ func inferReport(from covey.NodeID, shards []admin.Shard) report {
 			}
 		}
 	}
-	r := report{State: healthy, Shards: shards, inferred: true}
+	r := report{State: healthy, Shards: shards}
 	for name := range reached {
 		if id, err := covey.ParseNodeID(name); err == nil {
 			r.Reaches = append(r.Reaches, id)

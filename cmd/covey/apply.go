@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/backups"
 )
 
@@ -63,6 +64,7 @@ func (c *applyCmd) Run(ctx context.Context, io stdio) error {
 	if err := c.print(io, result); err != nil {
 		return err
 	}
+	warnShortPasswords(io, doc, result)
 	if result.Error != "" {
 		return fmt.Errorf("%s; fix the cause and repeat the command", result.Error)
 	}
@@ -115,6 +117,21 @@ func backupDir(doc setupfile.Document) string {
 
 func changesBackup(result setupfile.Result) bool {
 	return slices.ContainsFunc(result.Changes, func(c setupfile.Change) bool { return c.Kind == setupfile.KindBackup })
+}
+
+// warnShortPasswords warns as covey user add does, for the accounts that are created.
+func warnShortPasswords(io stdio, doc setupfile.Document, result setupfile.Result) {
+	created := make(map[int]bool) // by line
+	for _, c := range result.Changes {
+		if c.Kind == setupfile.KindAccount && c.Action == setupfile.Create {
+			created[c.Line] = true
+		}
+	}
+	for _, a := range doc.Accounts {
+		if created[a.Address.Line] && a.Secret.IsSet() {
+			warnShortPassword(io, admin.UserRequest{Address: a.Address.Value, Hash: a.Secret.Pointer()})
+		}
+	}
 }
 
 // warnIfInvisible warns if the node has created the repository in another directory of the same name.

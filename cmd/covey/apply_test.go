@@ -78,6 +78,15 @@ address = "admin@example.org"
 password_file = "admin.password"
 `
 
+func TestApplyWarnsOfAShortPasswordOnce(t *testing.T) {
+	f := newApplyFixture(t)
+	f.write("admin.password", "abc\n")
+	wantText(t, f.apply(applyBase), "easy to guess")
+	if out := f.apply(applyBase); out != "nothing changed\n" {
+		t.Errorf("the second run printed %q", out)
+	}
+}
+
 func TestApplyGuideExample(t *testing.T) {
 	f := newApplyFixture(t)
 	guide, err := os.ReadFile("../../docs/guides/apply.md")

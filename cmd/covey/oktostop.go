@@ -175,13 +175,34 @@ func explainOutage(s admin.Status, o quorum.Outage) string {
 	if o.Shards[0] == core.DirectoryShard {
 		text += ", which stops all accounts"
 	}
-	if len(o.Missing) > 0 {
-		text += "; not ready, lagging or out of disk space: " + describeNodes(s, o.Missing)
+	for _, id := range o.Missing {
+		text += "; " + describeNodes(s, []string{id}) + " " + explainMissing(s, id)
 	}
 	if slices.ContainsFunc(s.Peers, func(p admin.Peer) bool { return p.Main && slices.Contains(o.Without, p.Node) }) {
 		text += "; in a pair only the standby can stop: name it, after `covey cluster switch` if need be"
 	}
 	return text
+}
+
+// explainMissing says why a node's replicas do not count, worded to follow its name.
+func explainMissing(s admin.Status, id string) string {
+	i := slices.IndexFunc(s.Peers, func(p admin.Peer) bool { return p.Node == id })
+	if i < 0 {
+		return "has been removed"
+	}
+	switch p := s.Peers[i]; {
+	case p.State == "left":
+		return "has stopped"
+	case p.State == "dead", p.State == "refused":
+		return "is " + p.State
+	case p.Unresponsive:
+		return "is not responding"
+	case p.NotReady != "", id == s.Node && !s.Ready:
+		return "is not ready"
+	case p.DiskFull:
+		return "has a full disk"
+	}
+	return "is not up to date"
 }
 
 // describeShards formats an ascending list of shards that is not empty.

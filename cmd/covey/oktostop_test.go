@@ -61,7 +61,7 @@ func TestOKToStop(t *testing.T) {
 		{"one node", [][]byte{healthy}, "b.example.org", 0, "ok to stop b.example.org"},
 		{"one node named twice", [][]byte{healthy}, "b B", 0, "ok to stop"},
 		{"two nodes", [][]byte{healthy}, "a b", 1, "the directory and shards 1, 2 would have no quorum"},
-		{"another is dead", [][]byte{dead}, "", 1, "out of disk space: 2d7b9440f7aeb16f (c.example.org)"},
+		{"another is dead", [][]byte{dead}, "", 1, "; 2d7b9440f7aeb16f (c.example.org) is dead"},
 		{"the dead one", [][]byte{dead}, "c", 0, "ok to stop c"},
 		{"JSON", [][]byte{dead}, "--json b", 1, `"ok": false`},
 		{"unknown node", [][]byte{healthy}, "--wait 1h z", 1, "unknown node z"},

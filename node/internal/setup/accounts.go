@@ -50,7 +50,7 @@ func (p *plan) planAccount(ctx context.Context, want setupfile.Account) {
 		p.problems.Add(line, "%v", err)
 		return
 	case current.Origin == directory.Withdrawn:
-		p.skip(line, "%s was deleted from SQL or LDAP, and its mail is still kept: to take it over, use `covey user add`", addr)
+		p.skip(line, "%s was deleted from SQL or LDAP, and its mail is still kept: to take it over, use `covey user add %[1]s`", addr)
 		return
 	case p.past != nil && !a.isNew:
 		p.skip(line, "%s was created by hand, and is left as it is", addr)
@@ -126,7 +126,7 @@ func (p *plan) planAccountOptions(a *account) {
 		set(a.Disabled.Line, difference("disabled", a.current.Disabled, a.Disabled.Value), admin.UserRequest{Disabled: a.Disabled.Pointer()})
 	}
 	if a.Secret.IsSet() && a.current.Hash == "" && a.current.Origin == directory.FromCovey {
-		p.skip(a.Secret.Line, "%s exists without a password, and password_file applies only to a new account: use `covey passwd`", a.addr)
+		p.skip(a.Secret.Line, "%s exists without a password, and password_file applies only to a new account: use `covey passwd %[1]s`", a.addr)
 	}
 }
 

@@ -27,10 +27,10 @@ func (p *plan) planInvitation(ctx context.Context, a *account) {
 	case !pending.Expires.IsZero():
 		return
 	case !a.isNew:
-		p.skip(line, "%s has neither a password nor an invitation, but only new accounts are invited: use `covey user invite`", a.addr)
+		p.skip(line, "%s has neither a password nor an invitation, but only new accounts are invited: use `covey user invite %[1]s`", a.addr)
 		return
 	case p.past != nil && !a.InviteTo.IsSet():
-		p.skip(line, "%s was not invited, because nobody would see the link: use `covey user invite`", a.addr)
+		p.skip(line, "%s was not invited, because nobody would see the link: use `covey user invite %[1]s`", a.addr)
 		return
 	}
 	request := admin.InviteRequest{Address: a.addr.String(), To: a.InviteTo.Value}

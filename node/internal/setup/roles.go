@@ -36,8 +36,8 @@ func (p *plan) planRole(ctx context.Context, a *account) {
 		return
 	}
 	if !a.isNew && !p.grantRoles {
-		p.skip(a.Role.Line, "%s was not given the role %s, because the account already existed and may have a new owner: check that, then use --grant-roles",
-			a.addr, describeGrant(want))
+		p.skip(a.Role.Line, "the role of %s stays %s instead of %s, because the account already existed and may have a new owner: check that, then use --grant-roles",
+			a.addr, describeGrant(current), describeGrant(want))
 		return
 	}
 	p.validate(ctx, a.Role.Line, func(ctx context.Context) error { return p.Directory.SetRole(ctx, a.current.ID, want) })

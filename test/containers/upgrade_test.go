@@ -17,7 +17,6 @@ func TestComposeUpgrade(t *testing.T) {
 	c.file = filepath.Join(old, "deploy/compose.yaml")
 	c.follow("docker compose up -d --build")
 	c.awaitSettled()
-	c.covey("node1", "", "domain", "add", "example.org")
 	c.addUser()
 	c.deliver("node1", "before the upgrade")
 	before, oldImage := c.status("node1").Cluster, c.inspect("node1", "{{.Image}}")
@@ -28,6 +27,7 @@ func TestComposeUpgrade(t *testing.T) {
 		next := nodes()[(i+1)%3]
 		untouched := c.inspect(next, "{{.Id}} {{.State.StartedAt}}")
 		if i == 0 {
+			c.follow("docker compose run --rm -T admin node ok-to-stop --wait 10m node1")
 			c.follow("docker compose up -d --no-deps node1")
 		} else {
 			c.compose("up", "-d", "--no-deps", service)

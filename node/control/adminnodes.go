@@ -104,6 +104,11 @@ func (s *Server) ReplaceNode(ctx context.Context, r admin.NodeRequest) (admin.No
 	if !s.isRunning(ctx, by.ID) {
 		return admin.NodeMove{}, covey.Errorf(covey.Denied, "node %s is not running: start it first", by.ID)
 	}
+	if by.State == directory.Draining { // as it is if an earlier replacement is being reversed
+		if err := s.cfg.Directory.SetNodeState(ctx, by.ID, directory.Active, directory.Draining); err != nil {
+			return admin.NodeMove{}, err
+		}
+	}
 	move, err := s.moveTo(ctx, old.ID, by.ID)
 	if err != nil || !move.Done {
 		return move, err
@@ -169,9 +174,23 @@ func (s *Server) removal(id covey.NodeID) (noQuorum, lost []covey.ShardID) {
 // node that manages placement.
 const maxMapAttempts = 10
 
-// replaceInMap replaces one node with another in the shard map.
-func (s *Server) replaceInMap(ctx context.Context, old, by covey.NodeID) (err error) {
+// retryMapChange repeats a change of the shard map while it conflicts with another.
+func retryMapChange(ctx context.Context, change func() error) (err error) {
 	for range maxMapAttempts {
+		err = change()
+		if !errors.Is(err, covey.Conflict) {
+			return err
+		}
+		if !ctxtime.Sleep(ctx, 100*time.Millisecond) { // wait for the conflicting change to reach this node
+			return ctx.Err()
+		}
+	}
+	return err
+}
+
+// replaceInMap replaces one node with another in the shard map.
+func (s *Server) replaceInMap(ctx context.Context, old, by covey.NodeID) error {
+	return retryMapChange(ctx, func() error {
 		wanted, epoch := s.cfg.Directory.ShardMap()
 		changes := make(map[covey.ShardID][]covey.NodeID)
 		for id, voters := range wanted {
@@ -185,16 +204,9 @@ func (s *Server) replaceInMap(ctx context.Context, old, by covey.NodeID) (err er
 		if len(changes) == 0 {
 			return nil
 		}
-		if _, err = s.cfg.Directory.SetShardMap(ctx, epoch, changes); !errors.Is(err, covey.Conflict) {
-			return err
-		}
-		select { // wait for the conflicting change to reach this node
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-	return err
+		_, err := s.cfg.Directory.SetShardMap(ctx, epoch, changes)
+		return err
+	})
 }
 
 // checkRemovable returns an error if the cluster cannot do without the node. A node with a shard's

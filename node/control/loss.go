@@ -160,6 +160,11 @@ func (s *Server) acceptLoss(ctx context.Context, id covey.NodeID) error {
 func (s *Server) removeFromMap(ctx context.Context, id covey.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, lossTimeout)
 	defer cancel()
+	return retryMapChange(ctx, func() error { return s.reassignRecreated(ctx, id) })
+}
+
+// reassignRecreated makes one attempt of removeFromMap.
+func (s *Server) reassignRecreated(ctx context.Context, id covey.NodeID) error {
 	wanted, epoch := s.cfg.Directory.ShardMap()
 	changes := make(map[covey.ShardID][]covey.NodeID)
 	for _, m := range s.liveMembers() {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node"
@@ -97,6 +98,28 @@ func TestLostDiskIsRebuilt(t *testing.T) {
 	load.Check()
 }
 
+func TestOldDiskReturnsDuringItsReplacement(t *testing.T) {
+	takesLong(t)
+	c := startedWithStableNames(t, 3, Options{})
+	first, n := c.nodes[0], c.nodes[2]
+	load := c.Load(first, c.nodes[1])
+	old := n.Name()
+	oldDisk := n.Config.Node.Data
+	n.Kill()
+	n.Config.Node.Data = oldDisk + "-new"
+	n.Start()
+	successor := n.Name()
+	n.Kill()
+	MustRun(t, first, ops.NodeReplace, admin.NodeRequest{Node: old, By: first.Name()}) // leaves it draining
+	n.Config.Node.Data = oldDisk
+	n.Start()
+	c.WaitFor("the successor is removed", func() bool { return !isMember(first, successor) })
+	awaitRoute(t, n, replicasProbe, http.StatusOK, "ready")
+	first.Kill()
+	load.More(2)
+	load.Check()
+}
+
 // The old disk may yet turn up, and only an operator can decide that its mail is lost.
 func TestOnlyReplicaIsNotReplaced(t *testing.T) {
 	takesLong(t)
@@ -112,6 +135,9 @@ func TestOnlyReplicaIsNotReplaced(t *testing.T) {
 	}
 	c.WaitFor("the loss is accepted", func() bool {
 		m, err := Run(t.Context(), first, ops.NodeRemove, admin.NodeRequest{Node: old, AcceptLoss: true})
+		if errors.Is(err, covey.Conflict) {
+			t.Errorf("a concurrent change of the shard map was not retried: %v", err)
+		}
 		return err == nil && m.Done
 	})
 	awaitRoute(t, lost, replicasProbe, http.StatusOK, "ready")

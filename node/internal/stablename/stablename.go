@@ -8,7 +8,6 @@ package stablename
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"time"
@@ -77,9 +76,6 @@ func (r Replacer) step(ctx context.Context, old covey.NodeID) (waiting string) {
 		if _, err := r.Member.ShardMembers(ctx, id); err != nil {
 			return "waiting until all its shards have a quorum; see covey status"
 		}
-	}
-	if me, _ := r.Directory.Node(r.Self); me.State == directory.Draining {
-		return fmt.Sprintf("this node is drained: run covey node drain --undo %s", r.Self)
 	}
 	move, err := r.Replace(ctx, admin.NodeRequest{Node: old.String(), By: r.Self.String()})
 	switch {

@@ -18,8 +18,15 @@ import (
 // This file holds the startup steps that keep a node from serving a history that its cluster has left.
 
 // checkNotRolledBack runs before the peer port opens, so that a main node that systemd keeps restarting
-// does not block a takeover.
+// does not block a takeover. With a stable name, checkMembership does this check instead.
 func (n *Node) checkNotRolledBack(context.Context) error {
+	if n.cfg.Node.StableName {
+		return nil
+	}
+	return n.rolledBackErr()
+}
+
+func (n *Node) rolledBackErr() error {
 	r, err := lineage.Load(n.dataDir)
 	if err != nil || !r.Stopped || n.cfg.Cluster.AcceptOlderDisks {
 		return err

@@ -124,10 +124,10 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	n.warnIfAboveCgroup()
 	n.metrics.MustRegister(n.memory.collectors()...)
 	for _, step := range []func(context.Context) error{
-		n.openDataDir, n.loadRecovery, n.checkNotRolledBack, n.openLinks, n.openMetrics, n.enterCluster,
+		n.openDataDir, n.loadRecovery, n.checkNotRolledBack, n.openLinks, n.openMetrics, n.checkMembership, n.enterCluster,
 		n.startup.announce("waiting for the other survivors of a recovery"), n.awaitSurvivors,
 		n.startup.announce("opening the log and the databases"), n.openEngine,
-		n.startup.announce("comparing its history with the other nodes'"), n.checkHistory, n.checkMembership,
+		n.startup.announce("comparing its history with the other nodes'"), n.checkHistory, n.watchMembership,
 		n.startup.announce("waiting for the shards to have leaders"), n.elect, n.finishRecovery, n.holdWithoutStandby,
 		n.startup.announce("starting its services"), n.bootstrap, n.startGossip,
 		n.startServices, n.startProbe, n.startAdmin, n.startServers, n.startMember, n.startRenewal, n.startReplacer,

@@ -8,31 +8,43 @@ import (
 	"github.com/covey-mail/covey/node/internal/stablename"
 )
 
-// checkMembership makes a node with [node] stable_name restart as a new node if it was removed before
-// this start. The check runs in the background, because the other nodes may still be down. A node that
-// is removed while it runs stays as it is, since its operator is about to stop it.
-func (n *Node) checkMembership(context.Context) error {
+// checkMembership makes a node with [node] stable_name restart as a new node if it has been removed. It
+// runs before the histories are compared, because a node whose shards were given up would be stopped.
+func (n *Node) checkMembership(ctx context.Context) error {
+	if !n.cfg.Node.StableName {
+		return nil
+	}
+	if n.dataDir.Self.Cluster != "" && n.plan == nil {
+		if addr, removed := n.links.QueryRemoval(ctx); removed {
+			n.aborted.Store(new(n.beginReset(addr)))
+			return errAborted
+		}
+	}
+	return n.rolledBackErr()
+}
+
+// watchMembership repeats checkMembership in the background, in case the other nodes were down. A node
+// that is removed while it runs stays as it is, since its operator is about to stop it.
+func (n *Node) watchMembership(context.Context) error {
 	if !n.cfg.Node.StableName {
 		return nil
 	}
 	n.background.Go(func() {
-		addr, removed := n.member.StartedRemoved(n.work)
-		if !removed {
-			return
+		if addr, removed := n.member.StartedRemoved(n.work); removed {
+			n.abort(n.beginReset(addr))
 		}
-		if err := n.links.Lineage().Err(); err != nil {
-			n.log.Error("this node was removed, but does not join again by itself, because it may hold mail that the cluster lacks", "err", err)
-			return
-		}
-		old, err := n.dataDir.BeginReset([]string{addr})
-		if err != nil {
-			n.abort(fmt.Errorf("this node was removed from the cluster, and cannot become a new node: %w", err))
-			return
-		}
-		n.log.Warn("this node was removed from the cluster: moving its data aside and joining as a new node", "old_data", old, "confirmed_by", addr)
-		n.abort(restartAsNew{})
 	})
 	return nil
+}
+
+// beginReset returns the reason for stopping the node, which is ErrRestart unless it has failed.
+func (n *Node) beginReset(confirmedAt string) error {
+	old, err := n.dataDir.BeginReset([]string{confirmedAt})
+	if err != nil {
+		return fmt.Errorf("this node was removed from the cluster, and cannot become a new node: %w", err)
+	}
+	n.log.Warn("this node was removed from the cluster: moving its data aside and joining as a new node", "old_data", old, "confirmed_by", confirmedAt)
+	return restartAsNew{}
 }
 
 // restartAsNew is ErrRestart with another reason.

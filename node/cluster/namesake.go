@@ -48,20 +48,8 @@ func (n *Member) StartedRemoved(ctx context.Context) (confirmedAt string, remove
 		if !l.Removed() && n.caughtUpWithDirectory(ctx) && !l.Removed() {
 			return "", false
 		}
-		addrs := l.joinAddrs()
-		for _, m := range n.directory.Nodes() {
-			if m.ID != n.folder.ID && m.Peer != "" && !slices.Contains(addrs, m.Peer) {
-				addrs = append(addrs, m.Peer)
-			}
-		}
-		confirms := make([]bool, len(addrs))
-		var queries sync.WaitGroup
-		for i, addr := range addrs {
-			queries.Go(func() { confirms[i] = l.confirmsRemoval(ctx, addr) })
-		}
-		queries.Wait()
-		if i := slices.Index(confirms, true); i >= 0 {
-			return addrs[i], true
+		if addr, removed := l.QueryRemoval(ctx); removed {
+			return addr, true
 		}
 	}
 	return "", false
@@ -73,15 +61,41 @@ func (n *Member) caughtUpWithDirectory(ctx context.Context) bool {
 	return n.host.ReadIndex(ctx, covey.DirectoryShard) == nil
 }
 
-// confirmsRemoval reports whether the node at addr belongs to this node's cluster and knows that this
-// node was removed. It need not be a member that this node knows, as they may all have been replaced.
-func (l *Links) confirmsRemoval(ctx context.Context, addr string) bool {
+// QueryRemoval reports whether this node was removed, according to the first node of its cluster that
+// responds, and returns that node's peer address. It need not be a member that this node knows, as they
+// may all have been replaced.
+func (l *Links) QueryRemoval(ctx context.Context) (addr string, removed bool) {
+	addrs := l.joinAddrs()
+	if d := l.directory.Load(); d != nil {
+		for _, m := range d.Nodes() {
+			addrs = append(addrs, m.Peer)
+		}
+	}
+	self := l.Info()
+	slices.Sort(addrs)
+	addrs = slices.DeleteFunc(slices.Compact(addrs), func(a string) bool { return a == "" || a == self.Peer })
+
 	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
-	b, from, err := l.CallAddr(ctx, addr, MethodMeet, encodeCaller(l.Info()))
-	if err != nil || from.Node == l.cfg.Folder.ID || from.Cluster != l.Cluster() {
-		return false
+	var first sync.Once
+	var queries sync.WaitGroup
+	for _, at := range addrs {
+		queries.Go(func() {
+			b, from, err := l.CallAddr(ctx, at, MethodMeet, encodeCaller(self))
+			if err != nil || from.Cluster != l.Cluster() {
+				return
+			}
+			reply, err := decodeMeet(b)
+			if err != nil {
+				return
+			}
+			first.Do(func() {
+				addr = at
+				removed = reply.removed
+				cancel()
+			})
+		})
 	}
-	reply, err := decodeMeet(b)
-	return err == nil && reply.removed
+	queries.Wait()
+	return addr, removed
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -126,8 +127,9 @@ func TestOnlyReplicaIsNotReplaced(t *testing.T) {
 	c := startedWithStableNames(t, 3, Options{Replicas: 1})
 	first, lost := c.nodes[0], c.nodes[2]
 	old := lost.Name()
+	oldDisk := lost.Config.Node.Data
 	lost.Kill()
-	lost.Wipe()
+	lost.Config.Node.Data = oldDisk + "-new"
 	lost.Start()
 	c.WaitFor("the replacement waits", func() bool { return lost.Logged("waiting until all its shards have a quorum") })
 	if !slices.ContainsFunc(first.Status().Peers, func(p admin.Peer) bool { return p.Node == old && p.Role == "active" }) {
@@ -141,6 +143,23 @@ func TestOnlyReplicaIsNotReplaced(t *testing.T) {
 		return err == nil && m.Done
 	})
 	awaitRoute(t, lost, replicasProbe, http.StatusOK, "ready")
+
+	lost.Stop()
+	lost.Config.Node.Data = oldDisk
+	lost.Start()
+	wantNewMember(t, first, lost, old)
+}
+
+// wantNewMember checks that a node has a new identity, and has kept the data of its old one.
+func wantNewMember(t *testing.T, witness, n *Node, old string) {
+	t.Helper()
+	if n.Name() == old {
+		t.Fatalf("the node is still %s", old)
+	}
+	WaitFor(t, "the new node is a member", func() bool { return isMember(witness, n.Name()) })
+	if _, err := os.Stat(filepath.Join(n.Config.Node.Data, "before-rejoin-"+old, "log")); err != nil {
+		t.Errorf("the old data was not kept: %v", err)
+	}
 }
 
 func TestRemovedNodeJoinsAtItsNextStart(t *testing.T) {
@@ -156,21 +175,16 @@ func TestRemovedNodeJoinsAtItsNextStart(t *testing.T) {
 	c.Load(first).More(20)
 	removed.Stop() // fails if the node has asked for a restart
 
+	// It starts while it cannot reach the others, so only the check in the background finds out.
+	c.Unplug(removed)
 	removed.Start()
-	if removed.Name() == old { // it learned of its removal only after it had started
-		if err := awaitFailure(removed); !errors.Is(err, node.ErrRestart) {
-			t.Fatal(err)
-		}
-		removed.Start()
+	c.Heal()
+	if err := awaitFailure(removed); !errors.Is(err, node.ErrRestart) {
+		t.Fatal(err)
 	}
+	removed.Start()
 	awaitRoute(t, removed, replicasProbe, http.StatusOK, "ready")
-	if removed.Name() == old || !isMember(first, removed.Name()) {
-		t.Errorf("node %s is not a new member: %+v", removed.Name(), first.Status().Peers)
-	}
-	kept, _ := filepath.Glob(filepath.Join(removed.Config.Node.Data, "before-rejoin-"+old, "log"))
-	if len(kept) != 1 {
-		t.Error("the old data was not kept")
-	}
+	wantNewMember(t, first, removed, old)
 }
 
 // A node that has been told to stop keeps serving for [node] drain, so only its readiness shows it.

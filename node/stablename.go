@@ -43,7 +43,7 @@ func (n *Node) beginReset(confirmedAt string) error {
 	if err != nil {
 		return fmt.Errorf("this node was removed from the cluster, and cannot become a new node: %w", err)
 	}
-	n.log.Warn("this node was removed from the cluster: moving its data aside and joining as a new node", "old_data", old, "confirmed_by", confirmedAt)
+	n.log.Warn("this node was removed from the cluster: moving its data aside, which may hold mail that the cluster lacks, and joining as a new node", "old_data", old, "confirmed_by", confirmedAt)
 	return restartAsNew{}
 }
 

@@ -104,11 +104,6 @@ func (s *Server) ReplaceNode(ctx context.Context, r admin.NodeRequest) (admin.No
 	if !s.isRunning(ctx, by.ID) {
 		return admin.NodeMove{}, covey.Errorf(covey.Denied, "node %s is not running: start it first", by.ID)
 	}
-	if by.State == directory.Draining { // as it is if an earlier replacement is being reversed
-		if err := s.cfg.Directory.SetNodeState(ctx, by.ID, directory.Active, directory.Draining); err != nil {
-			return admin.NodeMove{}, err
-		}
-	}
 	move, err := s.moveTo(ctx, old.ID, by.ID)
 	if err != nil || !move.Done {
 		return move, err
@@ -128,6 +123,12 @@ func (s *Server) moveTo(ctx context.Context, old, by covey.NodeID) (admin.NodeMo
 	}
 	if err := s.switchAwayFrom(ctx, old); err != nil {
 		return admin.NodeMove{}, err
+	}
+	// The replacement is drained if an earlier one is being reversed.
+	if m, _ := s.cfg.Directory.Node(by); m.State == directory.Draining {
+		if err := s.cfg.Directory.SetNodeState(ctx, by, directory.Active, directory.Draining); err != nil {
+			return admin.NodeMove{}, err
+		}
 	}
 	if err := s.cfg.Directory.SetNodeState(ctx, old, directory.Draining, directory.Active); err != nil {
 		return admin.NodeMove{}, err

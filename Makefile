@@ -75,9 +75,9 @@ long-tests:
 	LONG_TESTS=1 go test -count=1 -timeout 20m -run "^($$names)$$" $(sort $(dir $(LONG_FILES)))
 
 # The real binary with real clients, browsers and MTAs, and the in-process cluster
-# tests that are too long for go test ./...
-scenarios: long-tests
-	COVEY_SCENARIOS=1 go test -count=1 -timeout 20m ./test/...
+# tests that are too long for go test ./... The pods run alone, because they take priority for the CPU.
+scenarios: long-tests pods
+	COVEY_SCENARIOS=1 go test -count=1 -timeout 20m $$(go list ./test/... | grep -v /test/pods)
 	go test -count=1 -timeout 20m ./node/nodetest -long-only
 
 # All cluster tests with more rounds and with latency assertions, which need an idle

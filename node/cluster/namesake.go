@@ -61,9 +61,9 @@ func (n *Member) caughtUpWithDirectory(ctx context.Context) bool {
 	return n.host.ReadIndex(ctx, covey.DirectoryShard) == nil
 }
 
-// QueryRemoval reports whether this node was removed, according to the first node of its cluster that
-// responds, and returns that node's peer address. It need not be a member that this node knows, as they
-// may all have been replaced.
+// QueryRemoval reports whether some node of the cluster knows that this node was removed, and returns
+// that node's peer address. It need not be a member that this node knows, as they may all have been
+// replaced.
 func (l *Links) QueryRemoval(ctx context.Context) (addr string, removed bool) {
 	addrs := l.joinAddrs()
 	if d := l.directory.Load(); d != nil {
@@ -77,25 +77,21 @@ func (l *Links) QueryRemoval(ctx context.Context) (addr string, removed bool) {
 
 	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
-	var first sync.Once
+	confirms := make([]bool, len(addrs))
 	var queries sync.WaitGroup
-	for _, at := range addrs {
+	for i, at := range addrs {
 		queries.Go(func() {
 			b, from, err := l.CallAddr(ctx, at, MethodMeet, encodeCaller(self))
 			if err != nil || from.Cluster != l.Cluster() {
 				return
 			}
 			reply, err := decodeMeet(b)
-			if err != nil {
-				return
-			}
-			first.Do(func() {
-				addr = at
-				removed = reply.removed
-				cancel()
-			})
+			confirms[i] = err == nil && reply.removed
 		})
 	}
 	queries.Wait()
-	return addr, removed
+	if i := slices.Index(confirms, true); i >= 0 {
+		return addrs[i], true
+	}
+	return "", false
 }

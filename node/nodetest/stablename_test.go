@@ -124,7 +124,12 @@ func TestOldDiskReturnsDuringItsReplacement(t *testing.T) {
 // The old disk may yet turn up, and only an operator can decide that its mail is lost.
 func TestOnlyReplicaIsNotReplaced(t *testing.T) {
 	takesLong(t)
-	c := startedWithStableNames(t, 3, Options{Replicas: 1})
+	c := startedWithStableNames(t, 3, Options{Shards: 4, Replicas: 1})
+	// A copy that a move has left behind would keep its shard from counting as lost.
+	c.WaitFor("each shard has one copy", func() bool {
+		files, _ := filepath.Glob(filepath.Join(c.dir, "*", "shards", "*.db"))
+		return len(files) == 4
+	})
 	first, lost := c.nodes[0], c.nodes[2]
 	old := lost.Name()
 	oldDisk := lost.Config.Node.Data

@@ -16,7 +16,7 @@ func newMetrics() *Metrics {
 		}, []string{"protocol", "outcome"}),
 		cached: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "covey_logon_cached_total",
-			Help: "Logins verified from the ten-minute password cache, without hashing.",
+			Help: "Logins verified from the password cache, without hashing.",
 		}),
 	}
 	// Alerts cannot see the increase that creates a series.

@@ -1,5 +1,5 @@
 // Package logon authenticates users. It verifies passwords and SASL exchanges against the account
-// directory, caches correct passwords for ten minutes, and rate-limits password guessing.
+// directory, caches correct passwords for a day, and rate-limits password guessing.
 //
 // An account can have app passwords, one per mail client, and two-factor authentication with TOTP
 // codes, which webmail prompts for after the password. With two-factor authentication on, mail
@@ -58,6 +58,10 @@ type Config struct {
 	PerDay   int           // failures per account per day from unknown addresses; default 100
 	Entries  int           // size of each cache and rate limit table; default 65,536
 
+	// CachedPasswords is the size of the password cache. The default is Entries. An entry takes up
+	// to 128 bytes, and the most recently used half of the entries is never evicted.
+	CachedPasswords int
+
 	// Share sends an outcome to the other nodes, which pass it to CountOutcomes. It must not block.
 	// It may be nil.
 	Share func(LoginOutcome)
@@ -91,6 +95,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Entries <= 0 {
 		c.Entries = 65_536
+	}
+	if c.CachedPasswords <= 0 {
+		c.CachedPasswords = c.Entries
 	}
 	if c.SaltKey == nil || len(c.SaltKey()) == 0 {
 		key := newKey()
@@ -158,7 +165,7 @@ func New(cfg Config) (*Service, error) {
 		dir:         cfg.Directory,
 		log:         cfg.Logger.With("component", "logon"),
 		limiter:     newRateLimiter(cfg.PerAddr, cfg.PerDay, cfg.Entries),
-		verified:    newPasswordCache(cfg.Entries),
+		verified:    newPasswordCache(cfg.CachedPasswords),
 		revocations: newRevocations(cfg.Entries),
 		sessions:    newSessions(),
 		metrics:     newMetrics(),

@@ -134,7 +134,7 @@ func fromMemory(t *testing.T, s *Service) float64 {
 	return m.GetCounter().GetValue()
 }
 
-// A right password is not hashed again for ten minutes, unless it is changed, and
+// A right password is not hashed again for a day, unless it is changed, and
 // a wrong one is never taken from memory.
 func TestVerifiedCredentials(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -104,6 +104,13 @@ func newBudgets(total int64) budgets {
 
 func (b budgets) share(n int64) int64 { return b.total / 64 * n }
 
+// cachedPasswords returns the size of the password cache, which may grow to a 64th of the budget.
+// Like the memory for hashing, which it saves, that is in addition to the shares.
+func (b budgets) cachedPasswords() int {
+	const entryBytes = 128
+	return int(b.share(1) / entryBytes)
+}
+
 // Memory of an open connection with TLS, measured and rounded up.
 const (
 	smtpConnBytes   = 64 << 10

@@ -119,7 +119,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	}
 	n.cfg.Limits.SegmentSize = cmp.Or(sys.SegmentSize, cfg.Limits.SegmentSize)
 	n.work, n.cancelWork = context.WithCancel(context.Background())
-	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), machineInfo())
 	n.memory = newBudgets(cfg.Limits.MemoryLimit())
 	n.warnIfAboveCgroup()
 	n.metrics.MustRegister(n.memory.collectors()...)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -75,8 +76,9 @@ func cause(err error) string {
 }
 
 // printable truncates untrusted text and replaces everything but printable ASCII.
-func printable(s string) string {
-	const maxLen = 80
+func printable(s string) string { return printableUpTo(s, 80) }
+
+func printableUpTo(s string, maxLen int) string {
 	s = strings.Map(func(r rune) rune {
 		if r < ' ' || r > '~' {
 			return '?'
@@ -124,19 +126,30 @@ func (c classes) list() []FailureClass {
 	return out
 }
 
+const connectionsHint = "the server limits connections: in Covey, raise [limits] per_address and connections"
+
+// needsTLS matches the replies with which servers reject a login over an unencrypted connection.
+var needsTLS = regexp.MustCompile(`(?i)^login: .*(TLS|encrypt|PRIVACYREQUIRED|plaintext|cleartext)`)
+
 // hint returns advice for a class of failures, or "" if it has none.
 func hint(class string) string {
+	if needsTLS.MatchString(class) {
+		return "the server requires TLS for logins: use --tls starttls"
+	}
 	for _, h := range []struct{ part, text string }{
 		{"all mailboxes are open", "if replies were fast, the server is not the bottleneck: raise --users and lower --compression"},
 		{"all --sessions are", "if replies were fast, the server is not the bottleneck: raise --sessions"},
 		{"connection refused", "is the server running and listening on this address and port?"},
 		{"too many open files", "raise the limit: ulimit -n 65536"},
 		{"no free local port", "use --per-session 0, or fewer connections"},
+		{"too many connections", connectionsHint},
+		{"greeting: 421", connectionsHint},
 		{"greeting", "check that the protocol and --tls match this port"},
 		{"timeout", "the server did not respond in time: check its log or raise --timeout"},
 		{"failed log", "the server is throttling failed logins: wait a minute; --user-pattern, --users and --password must match valid accounts"},
-		{"421", "the server limits connections: in Covey, raise [limits] per_address and connections"},
-		{"too many", "the server limits connections: in Covey, raise [limits] per_address and connections"},
+		{"RCPT: 450 4.7.1", "the server may limit how much an account sends: in Covey, set [limits] outbound_recipients = 0"},
+		{"421", connectionsHint},
+		{"too many", connectionsHint},
 		{"the server closed the connection", "the server exited or dropped this client: check its log"},
 		{"the server reset the connection", "the server exited or dropped this client: check its log"},
 		{"login", "--user-pattern, --users and --password must match valid accounts"},

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -60,6 +61,20 @@ type MixConfig struct {
 	PID      int            // as in Config
 	MorePIDs []int          // additional processes, if the server consists of several
 	Progress func(Progress) // as in Config
+
+	Settings string   // the server's settings, for the report; empty if unknown
+	Metrics  []string // host:port of each node's metrics listener, to report its hardware and CPU use
+	// CacheMissCost is the CPU time of a login whose password the server has not cached. It is 0 if
+	// unknown, and negative if the server hashes the password at every login anyway.
+	CacheMissCost time.Duration
+	// Sign, if set, returns the DKIM-Signature field for a message from Remote. It is called
+	// concurrently. Remote servers then also use STARTTLS, and the server must sign outbound mail.
+	Sign func(message []byte) ([]byte, error)
+	// Kill, if set, kills the first node. It is called in every load step, after a third of the
+	// measurement, and clients then retry after errors. Mail is counted while the node is down.
+	// Before another step, revive is called, and returns when the cluster is healthy. Leave PID and
+	// MorePIDs unset.
+	Kill func() (revive func(context.Context) error)
 }
 
 func (c MixConfig) withDefaults() (MixConfig, error) {
@@ -154,6 +169,8 @@ type mix struct {
 	logins        mixRecorder   // logins made while counting mail
 	firstLogins   Latency       // latency of each user's first login
 	started       bool          // the first load has started
+
+	reviveNode func(context.Context) error // the result of the last call to cfg.Kill
 }
 
 func newMix(cfg MixConfig) (*mix, error) {
@@ -163,6 +180,9 @@ func newMix(cfg MixConfig) (*mix, error) {
 		return nil, fmt.Errorf("mail from other servers: %w", err)
 	}
 	m.incoming.TLS = None // like most inbound mail
+	if cfg.Sign != nil {
+		m.incoming.TLS = StartTLS
+	}
 	if m.outgoing, err = cfg.service(SMTP, cfg.Submission); err != nil {
 		return nil, fmt.Errorf("mail from users: %w", err)
 	}
@@ -181,6 +201,11 @@ func newMix(cfg MixConfig) (*mix, error) {
 // checkReachable checks that every configured server address accepts connections. Otherwise
 // failover would silently turn a three-node test into a two-node test.
 func (m *mix) checkReachable(ctx context.Context) error {
+	for _, addr := range m.cfg.Metrics {
+		if _, err := scrape(ctx, addr); err != nil {
+			return fmt.Errorf("metrics at %s: %w: in Covey, check [listen] metrics", addr, err)
+		}
+	}
 	for _, cfg := range []Config{m.incoming, m.outgoing, m.reading} {
 		addrs := cfg.addrs()
 		if len(addrs) == 1 {
@@ -244,6 +269,8 @@ func Mix(ctx context.Context, cfg MixConfig) (*MixResult, error) {
 			if m.cfg.MorePIDs, err = cfg.Restart(ctx); err != nil {
 				return nil, fmt.Errorf("restart the server: %w", err)
 			}
+		} else if err := m.warmPasswords(ctx); err != nil {
+			return nil, err
 		}
 	}
 	err = m.runLoads(ctx, res)
@@ -262,7 +289,7 @@ func (m *mix) runLoads(ctx context.Context, res *MixResult) error {
 			break
 		}
 		if !first {
-			if err := m.resetMailboxes(ctx); err != nil && ctx.Err() == nil {
+			if err := m.reset(ctx); err != nil && ctx.Err() == nil {
 				return fmt.Errorf("after a load: %w", err)
 			}
 		}
@@ -293,6 +320,19 @@ func (m *mix) runLoads(ctx context.Context, res *MixResult) error {
 		}
 	}
 	return nil
+}
+
+// reset undoes the effects of a load step.
+func (m *mix) reset(ctx context.Context) error {
+	if m.reviveNode != nil {
+		if err := m.reviveNode(ctx); err != nil {
+			return fmt.Errorf("restart the killed node: %w", err)
+		}
+		if err := m.warmPasswords(ctx); err != nil {
+			return err
+		}
+	}
+	return m.resetMailboxes(ctx)
 }
 
 // specMaxLoad is the highest load that SPECmail2001 runs. It sizes mailboxes for a load of 1.
@@ -331,11 +371,16 @@ type period struct {
 	rec       *mixRecorder
 	open      atomic.Int64 // number of open sessions
 	work      sync.WaitGroup
+	meters    []*nodeMeter
+	outage    outage
 }
 
 // target returns a target that records failed connection attempts.
 func (p *period) target(cfg Config, worker int) *target {
 	t := newTarget(cfg, worker)
+	if worker/len(t.addrs)%2 == 1 {
+		slices.Reverse(t.addrs) // so that the clients of a dead node do not all move to the same one
+	}
 	t.onFailure = p.rec.addConnectFailure
 	return t
 }
@@ -344,6 +389,9 @@ func (p *period) target(cfg Config, worker int) *target {
 // measurements and an error. If the run was interrupted (ctx has ended), the error is nil.
 func (p *period) run(ctx context.Context, r *rand.Rand) (*MixLoad, error) {
 	p.remote.begin()
+	for _, addr := range p.cfg.Metrics {
+		p.meters = append(p.meters, startMeter(ctx, addr))
+	}
 	before, err := p.cfg.serverUsage()
 	if err != nil && ctx.Err() == nil {
 		return nil, err
@@ -368,11 +416,18 @@ func (p *period) run(ctx context.Context, r *rand.Rand) (*MixLoad, error) {
 	if p.profile.idleShare > 0 {
 		p.startIdleSessions(p.loadCtx, r)
 	}
+	if p.cfg.Kill != nil {
+		p.work.Go(p.killNode)
+	}
 	<-p.loadCtx.Done()
 	p.remote.end()
 	elapsed, used := time.Since(begin), ownCPU()-self // the cleanup below is not measured
 	after, usageErr := p.cfg.serverUsage()
 	flushes = diskFlushes(procFS()) - flushes
+	var nodes []MixNode
+	for _, m := range p.meters {
+		nodes = append(nodes, m.stop(ctx))
+	}
 	timer := time.AfterFunc(p.reading.Timeout, func() { cancelSessions(errNotDone) })
 	defer timer.Stop()
 	p.work.Wait()
@@ -382,6 +437,12 @@ func (p *period) run(ctx context.Context, r *rand.Rand) (*MixLoad, error) {
 		lost, err = p.countLost(ctx)
 	}
 	done := p.result(lost)
+	done.Nodes = nodes
+	done.CacheMisses = p.cacheMisses(done)
+	if !p.outage.began().IsZero() {
+		p.awaitOutbound(ctx)
+		p.judgeOutage(done, lost)
+	}
 	done.setGeneratorCPU(float64(used) / float64(elapsed) / float64(runtime.NumCPU()))
 	switch {
 	case len(p.cfg.pids()) == 0 || usageErr != nil && ctx.Err() != nil: // Ctrl-C also stops the server

@@ -94,11 +94,14 @@ func (m *mix) checkOutbound(ctx context.Context) error {
 	for begin := time.Now(); ; {
 		accepted, arrived := m.remote.counts()
 		if arrived == accepted {
+			if m.cfg.Sign != nil && !m.remote.signed.Load() {
+				return covey.Errorf(covey.Invalid, "the server does not sign outbound mail with DKIM")
+			}
 			return nil
 		}
 		if time.Since(begin) > m.settleTimeout {
 			return covey.Errorf(covey.Unavailable, "the server accepted mail for %s but did not deliver it to --sink within %v: "+
-				"configure the sink as its smarthost; if it already is, the server may be backing off because the sink was down", m.cfg.Remote, m.settleTimeout)
+				"configure the sink as its smarthost; if it already is, the server may be backing off because the sink was down, or holding the mail because of a sending limit", m.cfg.Remote, m.settleTimeout)
 		}
 		if !ctxtime.Sleep(ctx, pollInterval) {
 			return context.Cause(ctx)

@@ -44,11 +44,12 @@ var actionWeights = distribution{
 // An imapClient simulates a mail client for one IMAP session.
 type imapClient struct {
 	*mixSession
-	s    *imapSession
-	user int
-	caps string   // server capabilities
-	uids []string // UIDs in the mailbox when it was selected
-	last uint64   // highest UID seen so far
+	s       *imapSession
+	user    int
+	caps    string   // server capabilities
+	uids    []string // UIDs in the mailbox when it was selected
+	last    uint64   // highest UID seen so far
+	actions int      // actions completed
 }
 
 // maxUIDs limits the number of UIDs that an imapClient tracks.
@@ -62,18 +63,23 @@ func (v *mixSession) runIMAP(ctx context.Context) error {
 	}
 	defer release()
 	b := v.newIMAPClient(user)
+	return v.reconnecting(ctx, func() error { return b.readMail(ctx) })
+}
+
+// readMail connects and performs the session's remaining actions.
+func (b *imapClient) readMail(ctx context.Context) error {
 	defer b.s.close()
-	if err := b.begin(ctx, v.planned); err != nil {
+	if err := b.begin(ctx, b.planned); err != nil {
 		return err
 	}
 	if err := b.trimMailbox(ctx); err != nil {
 		return err
 	}
-	for range v.profile.actions {
-		if !ctxtime.Sleep(v.loadCtx, v.compressed(2+16*v.rng.Float64())) {
+	for ; b.actions < b.profile.actions; b.actions++ {
+		if !ctxtime.Sleep(b.loadCtx, b.compressed(2+16*b.rng.Float64())) {
 			break // the load is over
 		}
-		if err := b.perform(ctx, action(actionWeights.draw(v.rng))); err != nil {
+		if err := b.perform(ctx, action(actionWeights.draw(b.rng))); err != nil {
 			return err
 		}
 	}
@@ -130,6 +136,9 @@ func (b *imapClient) begin(ctx context.Context, planned time.Time) error {
 		}
 	})
 	b.s.newMail = false
+	if err == nil {
+		b.down.end()
+	}
 	return err
 }
 
@@ -290,6 +299,20 @@ func (b *imapClient) stayIdle(ctx context.Context) error {
 	}
 }
 
+// idleUntilDone is like stayIdle, but succeeds if the session lasts until ctx ends. A client that an
+// outage has disconnected at that point must still get back in.
+func (b *imapClient) idleUntilDone(ctx context.Context) error {
+	err := b.stayIdle(ctx)
+	if ctx.Err() == nil {
+		return err
+	}
+	if b.down.since.IsZero() {
+		return nil
+	}
+	defer b.s.close()
+	return b.begin(b.runCtx, time.Now())
+}
+
 // startIdleSessions starts the long-lived IDLE sessions, spreading them over the warm-up. They run
 // until ctx ends, and reconnect after a failure.
 func (p *period) startIdleSessions(ctx context.Context, r *rand.Rand) {
@@ -302,10 +325,8 @@ func (p *period) startIdleSessions(ctx context.Context, r *rand.Rand) {
 			at := p.begin.Add(p.cfg.Warmup * time.Duration(user) / time.Duration(count))
 			for ctxtime.Sleep(ctx, time.Until(at)) {
 				v := &mixSession{period: p, planned: at, rng: rng, inWindow: p.measured(at)}
-				err := v.newIMAPClient(user).stayIdle(ctx)
-				if ctx.Err() != nil {
-					err = nil // the session lasted until the end of the load
-				}
+				b := v.newIMAPClient(user)
+				err := v.reconnecting(p.runCtx, func() error { return b.idleUntilDone(ctx) })
 				v.end(err == nil || p.measured(time.Now()), err)
 				at = time.Now().Add(time.Second)
 			}

@@ -22,6 +22,7 @@ const (
 	imapFetch
 	login
 	delivery
+	smtpLogin
 	numRequestKinds
 )
 
@@ -38,8 +39,7 @@ const (
 )
 
 // requestRows lists the result rows in order. Rows for POP3 or IMAP appear only if the profile
-// uses that protocol. Logins have no response time limit; they are shown because their cost depends
-// on the password hash.
+// uses that protocol.
 var requestRows = [numRequestKinds]struct {
 	name, limit string
 	reads       Protocol
@@ -54,8 +54,9 @@ var requestRows = [numRequestKinds]struct {
 	imapConnect: {"IMAP connect", replyWithin, IMAP, requiredPercent},
 	imapCommand: {"IMAP command", replyWithin, IMAP, requiredPercent},
 	imapFetch:   {"IMAP fetch body", transferWithin, IMAP, requiredPercent},
-	login:       {loginRow, "", "", 0},
+	login:       {loginRow, replyWithin, "", requiredPercent},
 	delivery:    {"delivery time", "60 s", "", requiredPercent},
+	smtpLogin:   {"SMTP login", replyWithin, "", requiredPercent},
 }
 
 func limitOf(f requestKind, size int64) time.Duration {

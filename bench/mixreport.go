@@ -102,6 +102,12 @@ func (r *MixResult) settings() ([]setting, error) {
 	}
 	list := []setting{{"messages sent to fill the mailboxes", r.Filled}, {"first logins, p50 ms", fmt.Sprintf("%.1f", r.FirstLogins.P50)}, {"server restarted before the loads", r.ColdStart}}
 	for name, value := range values {
+		switch name {
+		case "server_settings": // too long for the table, and shown at the top
+			continue
+		case "machine":
+			name = "machine of the generator"
+		}
 		list = append(list, setting{strings.ReplaceAll(name, "_", " "), value})
 	}
 	for service, address := range r.Addresses {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/machine"
 )
 
 // A MixResult holds the results of Mix and the conditions under which they were measured.
@@ -47,6 +48,9 @@ type MixSettings struct {
 	Auth        bool    `json:"auth"`
 	TLS         string  `json:"tls"`
 	Sessions    int     `json:"sessions_at_most"`
+
+	ServerSettings string `json:"server_settings"` // see MixConfig.Settings
+	KillNode       bool   `json:"kill_node"`       // a node is killed in every load step
 }
 
 // A MixLoad is the result of one load step.
@@ -73,6 +77,10 @@ type MixLoad struct {
 	Generator float64     `json:"generator_cpu_share"`               // fraction of the machine's CPU time that the load generator used
 	Server    *ServerUse  `json:"server,omitempty"`                  // the server's resource usage per session
 	Flushes   float64     `json:"disk_flushes_per_message,omitzero"` // disk flushes per message, on all disks of the machine; 0 if Server is nil
+
+	Nodes       []MixNode       `json:"nodes,omitempty"`  // in the order of MixConfig.Metrics
+	Outage      *MixOutage      `json:"outage,omitempty"` // nil if no node was killed
+	CacheMisses *MixCacheMisses `json:"hidden_password_cache_misses,omitempty"`
 }
 
 // A MixMoment is one interval in the timeline of a load.
@@ -99,9 +107,10 @@ func (m *mix) result() *MixResult {
 	c := &m.cfg
 	at := map[string]string{"smtp": c.SMTP, "submission": c.Submission, string(m.profile.protocol): m.reading.Addr}
 	r := &MixResult{Label: m.profile.label, Addresses: at, Began: time.Now(), Searched: c.Capacity, ColdStart: c.Restart != nil, MixSettings: MixSettings{
-		Profile: m.profile.name, About: c.About, Version: c.Version, Machine: machine(procFS()),
+		Profile: m.profile.name, About: c.About, Version: c.Version, Machine: machine.Describe(procFS()),
 		Users: c.Users, Compression: c.Compression, Warmup: c.Warmup.Truncate(time.Microsecond).Seconds(), Measure: c.Measure.Seconds(), Cooldown: c.Cooldown.Truncate(time.Microsecond).Seconds(),
 		Probes: c.Probes, Seed: c.Seed, Auth: c.Auth, TLS: string(m.reading.TLS), Sessions: c.Sessions,
+		ServerSettings: c.Settings, KillNode: c.Kill != nil,
 	}}
 	r.Notes = r.notes()
 	return r
@@ -161,7 +170,7 @@ func (p *period) result(lost int64) *MixLoad {
 	}
 	for f := range numRequestKinds {
 		o, got := &r.seen[f], requestRows[f]
-		if got.reads != "" && got.reads != p.profile.protocol {
+		if got.reads != "" && got.reads != p.profile.protocol || f == smtpLogin && !p.cfg.Auth {
 			continue
 		}
 		row := MixRow{Name: got.name, Limit: got.limit, Needed: got.needed, Count: o.n, Latency: o.took.latency()}
@@ -208,7 +217,7 @@ func (r *MixRow) evaluate(within int64) {
 // passesAtThreshold reports whether a result exactly at the threshold passes. For response times and delivery
 // time, SPECmail2001 requires a result above the threshold.
 func (r *MixRow) passesAtThreshold() bool {
-	return r.Needed == 0 || r.Name == remoteRow || r.Name == localRow
+	return r.Needed == 0 || r.Needed == 100 || r.Name == remoteRow || r.Name == localRow
 }
 
 // Err returns an error if the run was interrupted or no session succeeded. A slow server is a valid

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bytes"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -18,6 +19,8 @@ type mixSession struct {
 	inWindow bool // the session started within the measurement window
 	rng      *rand.Rand
 	addr     string // the server address that accepted the connection
+	down     downtime
+	sign     func([]byte) ([]byte, error) // see MixConfig.Sign; nil for unsigned mail
 }
 
 // run runs the session and records the result.
@@ -43,6 +46,12 @@ func (v *mixSession) end(measured bool, err error) {
 
 // observe records one request that started at began.
 func (v *mixSession) observe(ctx context.Context, f requestKind, began time.Time, size int64, err error) {
+	if f != delivery && v.outage.explains(err) { // reported as downtime instead
+		if size == 0 { // during a transfer, the client was still being served
+			v.down.start(began)
+		}
+		return
+	}
 	if v.inWindow {
 		v.rec.observe(f, time.Since(began), size, replaceIfCanceled(ctx, err))
 	}
@@ -84,6 +93,8 @@ func (v *mixSession) send(ctx context.Context) error {
 	if v.stream == fromUsers {
 		cfg, sender = v.outgoing, v.rng.IntN(v.cfg.Users)
 		cfg.From = v.names.address(sender)
+	} else {
+		v.sign = v.cfg.Sign
 	}
 	number := v.number.Add(1)
 	s := &smtpSession{cfg: cfg, users: v.names, to: v.target(cfg, int(number)), compose: newComposer(cfg, v.text, v.id, int(number))}
@@ -94,21 +105,28 @@ func (v *mixSession) send(ctx context.Context) error {
 		probed = local[0]
 		defer v.mailboxes.free(probed)
 	}
-	if err := v.open(ctx, s, sender); err != nil {
-		return s.quitAfter(err)
-	}
 	to := remote
 	for _, user := range local {
 		to = append(to, v.names.address(user))
 	}
-	err := v.message(ctx, s, to, number)
-	v.mail.addSent(local, err)
-	if err != nil {
+	err := v.reconnecting(ctx, func() error {
+		s.close()
+		if err := v.open(ctx, s, sender); err != nil {
+			return s.quitAfter(err)
+		}
+		err := v.message(ctx, s, to, number)
+		v.mail.addSent(local, err)
 		return s.quitAfter(err)
+	})
+	if err != nil {
+		return err
 	}
 	acceptedAt := time.Now()
 	v.remote.markAccepted(remote)
 	_, err = s.command("QUIT", "QUIT\r\n")
+	if v.outage.explains(err) {
+		err = nil // the message was accepted, so the user notices nothing
+	}
 	s.close()
 	if probed >= 0 {
 		v.probe(probed, number, acceptedAt)
@@ -143,7 +161,12 @@ func (v *mixSession) open(ctx context.Context, s *smtpSession, user int) error {
 	if err != nil {
 		return err
 	}
-	return s.handshake(user)
+	began := time.Now()
+	err = s.handshake(user)
+	if s.cfg.Auth {
+		v.observe(ctx, smtpLogin, began, 0, err)
+	}
+	return err
 }
 
 // message runs one SMTP transaction.
@@ -152,7 +175,9 @@ func (v *mixSession) message(ctx context.Context, s *smtpSession, to []string, n
 		return err
 	}
 	for _, address := range to {
+		began := time.Now()
 		if _, err := s.command("RCPT", "RCPT TO:<", address, ">\r\n"); err != nil {
+			v.down.start(began)
 			return err
 		}
 	}
@@ -170,14 +195,34 @@ func (v *mixSession) data(s *smtpSession, to string, number int64) (size int, er
 	if _, err = s.expect("DATA", 3); err != nil {
 		return size, err
 	}
-	if size, err = s.compose.write(s.c.w, number, to); err == nil {
+	v.down.end()
+	if size, err = v.write(s, number, to); err == nil {
 		err = s.c.send(".\r\n")
 	}
 	if err != nil {
 		return s.compose.size, connFailure("send message", err)
 	}
-	_, err = s.expect(endOfData, 2)
+	sent := time.Now()
+	if _, err = s.expect(endOfData, 2); err != nil {
+		v.down.start(sent)
+	}
 	return size, err
+}
+
+// write writes a message without the final dot, and returns its size.
+func (v *mixSession) write(s *smtpSession, number int64, to string) (int, error) {
+	if v.sign == nil {
+		return s.compose.write(s.c.w, number, to)
+	}
+	text := bytes.NewBuffer(make([]byte, 0, s.compose.size+lineSize))
+	size, _ := s.compose.write(text, number, to) // a Buffer does not fail
+	field, err := v.sign(text.Bytes())
+	if err != nil {
+		return 0, err
+	}
+	_, _ = s.c.w.Write(field) // write errors are sticky
+	_, err = text.WriteTo(s.c.w)
+	return len(field) + size, err
 }
 
 // probe measures delivery time: it polls a mailbox until the message appears. The server accepted
@@ -210,6 +255,11 @@ func (v *mixSession) runPOP3(ctx context.Context) error {
 	}
 	defer release()
 	s := &pop3Session{cfg: v.reading, users: v.names, to: v.target(v.reading, int(v.number.Add(1)))}
+	return v.reconnecting(ctx, func() error { return v.download(ctx, s, user) })
+}
+
+// download runs one POP3 connection.
+func (v *mixSession) download(ctx context.Context, s *pop3Session, user int) error {
 	defer s.close()
 	c, err := dial(ctx, &s.cfg, s.to)
 	if err == nil {
@@ -230,13 +280,19 @@ func (v *mixSession) runPOP3(ctx context.Context) error {
 	began = time.Now()
 	count, err := s.stat()
 	v.observe(ctx, popStatus, began, 0, err)
+	if err == nil {
+		v.down.end()
+	}
 	for i := 1; i <= count && err == nil; i++ {
 		err = v.fetch(ctx, s, i)
 	}
 	if err != nil {
 		return err // without QUIT, nothing is deleted (RFC 1939, section 6)
 	}
-	_, err = s.command("QUIT", "QUIT\r\n")
+	began = time.Now()
+	if _, err = s.command("QUIT", "QUIT\r\n"); err != nil {
+		v.down.start(began)
+	}
 	v.mail.addDeleted(user, count, err)
 	return err
 }

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
 	"math/bits"
@@ -18,10 +19,11 @@ type remoteSink struct {
 	run        string // run ID, included in every measured address, because the server may still be retrying mail from an earlier run
 	sink       *sink
 	unmeasured atomic.Int64 // number of unmeasured addresses issued
+	signed     atomic.Bool  // a message with a DKIM signature has arrived
 
 	mu          sync.Mutex // guards the following fields
 	loadStep    int        // index of the current load step
-	ended       bool       // the current load step has ended
+	atEnd       *[2]int64  // the result of counts once the current load step has ended
 	issued      int64      // measured addresses issued in the current load step
 	accepted    []uint64   // bit set: recipients accepted by the server under test
 	received    []uint64   // bit set: recipients whose mail reached the sink
@@ -43,14 +45,15 @@ func (e *remoteSink) begin() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.loadStep++
-	e.ended, e.issued, e.accepted, e.received = false, 0, nil, nil
+	e.atEnd, e.issued, e.accepted, e.received = nil, 0, nil, nil
 }
 
 // end freezes the counts of the current load step.
 func (e *remoteSink) end() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.ended = true
+	accepted, arrived := e.countsLocked()
+	e.atEnd = &[2]int64{accepted, arrived}
 }
 
 // address returns a new recipient address whose delivery is measured.
@@ -75,6 +78,20 @@ func (e *remoteSink) unmeasuredAddress() string {
 func (e *remoteSink) counts() (accepted, arrived int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if e.atEnd != nil {
+		return e.atEnd[0], e.atEnd[1]
+	}
+	return e.countsLocked()
+}
+
+// finalCounts is like counts, but includes what happened after the end of the load step.
+func (e *remoteSink) finalCounts() (accepted, arrived int64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.countsLocked()
+}
+
+func (e *remoteSink) countsLocked() (accepted, arrived int64) {
 	for i, set := range e.accepted {
 		accepted += int64(bits.OnesCount64(set))
 		arrived += int64(bits.OnesCount64(set & e.received[i]))
@@ -106,7 +123,7 @@ func (e *remoteSink) mark(recipients []string, set *[]uint64) {
 	defer e.mu.Unlock()
 	for _, to := range recipients {
 		run, period, n, ok := parseAddress(to)
-		if ok && !e.ended && run == e.run && period == e.loadStep && n < e.issued {
+		if ok && run == e.run && period == e.loadStep && n < e.issued {
 			(*set)[n/64] |= 1 << (n % 64)
 		}
 	}
@@ -152,7 +169,7 @@ func (e *remoteSink) smtp(d *sinkConn) {
 			d.reply("250 2.1.5 ok\r\n")
 		case "DATA":
 			d.reply("354 go ahead\r\n")
-			if d.w.Flush() != nil || !discardMessage(d.r) {
+			if d.w.Flush() != nil || !e.readMessage(d.r) {
 				return
 			}
 			e.markReceived(to)
@@ -165,6 +182,24 @@ func (e *remoteSink) smtp(d *sinkConn) {
 		default: // MAIL and RSET start a new transaction
 			to = nil
 			d.reply("250 2.0.0 ok\r\n")
+		}
+	}
+}
+
+// readMessage discards a message, and notes whether it is signed. It reports whether the message
+// was complete.
+func (e *remoteSink) readMessage(r *bufio.Reader) bool {
+	for {
+		line, err := readLine(r)
+		switch {
+		case err != nil:
+			return false
+		case len(line) == 0:
+			return discardMessage(r)
+		case string(line) == ".":
+			return true
+		case bytes.HasPrefix(line, []byte("DKIM-Signature:")):
+			e.signed.Store(true)
 		}
 	}
 }

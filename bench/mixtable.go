@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -11,6 +12,9 @@ import (
 	"time"
 )
 
+// unknown stands for a fact about the server that the generator cannot find out.
+const unknown = "unknown"
+
 // WriteTable writes the result to w as a human-readable table.
 func (r *MixResult) WriteTable(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
@@ -20,6 +24,8 @@ func (r *MixResult) WriteTable(w io.Writer) error {
 	}
 	fmt.Fprintf(t, "%s\n\n%d users, time compression %g×; each load has %s warm-up, %s measurement, %s cool-down\n",
 		label, r.Users, r.Compression, seconds(r.Warmup), seconds(r.Measure), seconds(r.Cooldown))
+	fmt.Fprintf(t, "server settings: %s\n", cmp.Or(r.ServerSettings, unknown))
+	fmt.Fprintf(t, "generator: TLS %s, SMTP authentication %t; hardware: %s\n", r.TLS, r.Auth, r.Machine)
 	for _, note := range r.Notes {
 		fmt.Fprintln(t, note)
 	}
@@ -161,6 +167,9 @@ func (r *MixRow) quantiles() []string {
 }
 
 func (l *MixLoad) remarks() (list []string) {
+	if l.Outage != nil {
+		list = l.Outage.remarks()
+	}
 	if l.Cut > 0 {
 		list = append(list, fmt.Sprintf("%d sessions were cut short by the interrupt; only their late replies are counted", l.Cut))
 	}
@@ -181,6 +190,12 @@ func (l *MixLoad) remarks() (list []string) {
 	}
 	for _, addr := range slices.Sorted(maps.Keys(l.Missed)) {
 		list = append(list, fmt.Sprintf("%s did not accept %d connections, which were retried at other addresses", addr, l.Missed[addr]))
+	}
+	if l.CacheMisses != nil {
+		list = append(list, l.CacheMisses.remark())
+	}
+	for i, n := range l.Nodes {
+		list = append(list, n.remark(i+1))
 	}
 	return list
 }

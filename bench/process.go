@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -32,34 +31,6 @@ func (u *usage) add(v usage) {
 const tick = 10 * time.Millisecond
 
 func procFS() fs.FS { return os.DirFS("/proc") }
-
-// machine describes the local machine, with details from /proc if available.
-func machine(proc fs.FS) string {
-	text := fmt.Sprintf("%d CPUs", runtime.NumCPU())
-	if model := procField(proc, "cpuinfo", "model name"); model != "" {
-		text += " (" + printable(model) + ")"
-	}
-	if kib, err := strconv.ParseInt(strings.TrimSuffix(procField(proc, "meminfo", "MemTotal"), " kB"), 10, 64); err == nil {
-		text += fmt.Sprintf(", %.1f GiB", float64(kib)/(1<<20))
-	}
-	text += ", " + runtime.GOOS + "/" + runtime.GOARCH
-	if release, err := fs.ReadFile(proc, "sys/kernel/osrelease"); err == nil {
-		text += " " + printable(strings.TrimSpace(string(release)))
-	}
-	return text + ", " + runtime.Version()
-}
-
-// procField returns the value of the first "field: value" line in file, or "" if there is no such
-// line.
-func procField(proc fs.FS, file, field string) string {
-	text, _ := fs.ReadFile(proc, file) // the file is missing on some systems
-	for line := range strings.Lines(string(text)) {
-		if key, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(key) == field {
-			return strings.TrimSpace(value)
-		}
-	}
-	return ""
-}
 
 // readUsage returns the total usage of a process and its descendants. Children that have exited are
 // included in their parent's figures once they have been reaped.

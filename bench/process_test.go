@@ -3,8 +3,6 @@ package bench
 import (
 	"errors"
 	"os"
-	"runtime"
-	"strings"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -82,19 +80,5 @@ func TestServerUsePerOperation(t *testing.T) {
 	}
 	if got := serverUse(usage{written: -1}, usage{written: 5}, 0, time.Second); got.Written != -1 {
 		t.Errorf("written %v where it could not be read, want -1", got.Written)
-	}
-}
-
-func TestMachine(t *testing.T) {
-	proc := fstest.MapFS{
-		"cpuinfo":              {Data: []byte("processor\t: 0\nmodel name\t: Abacus 9\n\nprocessor\t: 1\nmodel name\t: Other\n")},
-		"meminfo":              {Data: []byte("MemTotal:       25165824 kB\nMemFree: 1 kB\n")},
-		"sys/kernel/osrelease": {Data: []byte("6.18.0\n")},
-	}
-	if got := machine(proc); !strings.Contains(got, "CPUs (Abacus 9), 24.0 GiB, ") || !strings.Contains(got, " 6.18.0, go") {
-		t.Errorf("%q", got)
-	}
-	if got := machine(fstest.MapFS{}); !strings.Contains(got, " CPUs, "+runtime.GOOS) {
-		t.Errorf("without /proc: %q", got)
 	}
 }

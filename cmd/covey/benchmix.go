@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,9 +15,13 @@ import (
 
 type benchMixCmd struct {
 	Profile string `help:"Workload to simulate. In 'sm01', users fetch mail with POP3 over modems, as in SPECmail2001. In 'imap', they keep the same mail on the server. In 'today', messages have sizes typical of 2017, and idle sessions wait for new mail." enum:"sm01,imap,today" default:"sm01"`
-	Self    bool   `help:"Start a Covey node on loopback in a temporary directory and measure it. This is the default if no addresses are given."`
+	Self    bool   `help:"Start Covey on loopback in a temporary directory and measure it. This is the default if no addresses are given."`
 
 	PostfixDovecot bool `help:"Start Postfix and Dovecot on loopback in a temporary directory and measure them. Requires root and Debian's dovecot packages; Postfix is downloaded if it is not installed."`
+
+	Nodes      int  `help:"Number of nodes that --self starts: 1, or 3 to 16 for a cluster with three replicas." default:"1"`
+	KillNode   bool `help:"Kill one of the --nodes with SIGKILL in each load step, and report what users noticed."`
+	Production bool `help:"With --self or --postfix-dovecot, use Argon2id password hashes, STARTTLS, SPF, DKIM and DMARC checks, and DKIM signing. For Postfix, rspamd is downloaded."`
 
 	SMTP       string `name:"smtp" help:"Server address for inbound mail. For a cluster, --smtp, --submission, --pop3 and --imap accept comma-separated lists." placeholder:"HOST:PORT"`
 	Submission string `help:"Server address for mail submitted by users. Without --auth, the server must allow this host to relay." placeholder:"HOST:PORT"`
@@ -42,9 +47,10 @@ type benchMixCmd struct {
 	Cooldown    *time.Duration `help:"Time after each measurement for sessions to finish (default 10m)." placeholder:"DURATION"`
 	Quick       bool           `help:"Run a ten-second smoke test with a few users. The results are not meaningful."`
 
-	Sessions int    `help:"Maximum number of concurrent sessions." default:"10000"`
-	Seed     uint64 `help:"Random seed." default:"1"`
-	PID      []int  `name:"pid" help:"Report CPU time, bytes written and memory for these server processes (comma-separated) and their children." placeholder:"PID"`
+	Sessions int      `help:"Maximum number of concurrent sessions." default:"10000"`
+	Seed     uint64   `help:"Random seed." default:"1"`
+	PID      []int    `name:"pid" help:"Report CPU time, bytes written and memory for these server processes (comma-separated) and their children." placeholder:"PID"`
+	Metrics  []string `help:"Report the hardware and CPU use of the Covey nodes with these metrics listeners (comma-separated)." placeholder:"HOST:PORT"`
 	benchReport
 	Resume string `help:"Save progress to this file after each load step, and resume from it if it exists." placeholder:"FILE"`
 	About  string `help:"Name and version of the server being measured, to be shown in the report." placeholder:"SERVER-NAME"`
@@ -54,7 +60,9 @@ type benchMixCmd struct {
 func (benchMixCmd) Help() string {
 	return `The sm01 profile follows SPECmail2001, which was retired in 2011. It models an ISP's customers, who send 2 messages per day, receive 4, and check mail 4 times over POP3; nine in ten use a modem. The results are not official SPECmail results. Load is given in messages per minute as the profile defines them: every 200 simulated users count as one message per minute.
 
-Sessions start on schedule regardless of server speed. The benchmark runs in load steps, each at a constant load. A step must meet four requirements to pass. First, more than 95% of the responses to users must arrive within 5 s, at a transfer rate of at least 3 kB/s. Second, more than 95% of local mail must be delivered within a minute. Third, 95% of outbound mail must be sent before the step ends. Fourth, fewer than 1% of sessions may fail. Logins are timed but have no time limit, because their cost depends on the password hash. No message accepted for a local user may be missing at the end.
+Sessions start on schedule regardless of server speed. The benchmark runs in load steps, each at a constant load. A step must meet four requirements to pass. First, more than 95% of the responses to users, including logins, must arrive within 5 s, at a transfer rate of at least 3 kB/s. Second, more than 95% of local mail must be delivered within a minute. Third, 95% of outbound mail must be sent before the step ends. Fourth, fewer than 1% of sessions may fail. No message accepted for a local user may be missing at the end.
+
+With --kill-node, clients reconnect after an error. A step then passes if no acknowledged message is missing, every client is back within a minute, and fewer than 1% of sessions fail for other reasons. The other time limits apply only with --capacity.
 
 By default each load step lasts 80 minutes (--warmup, --measure and --cooldown), so three steps take four hours. The exit status is 0 if all steps were measured, whether or not they passed.`
 }
@@ -84,6 +92,24 @@ func (c *benchMixCmd) Validate() error {
 	case c.SMTP == "" || c.Submission == "" || readAddr == "" || c.Sink == "":
 		return fmt.Errorf("an external server requires all of --smtp, --submission, %s and --sink", name)
 	}
+	return c.validateServer()
+}
+
+// validateServer checks the flags that apply to only some kinds of server.
+func (c *benchMixCmd) validateServer() error {
+	external := !c.Self && !c.PostfixDovecot
+	switch {
+	case c.Nodes != 1 && !c.Self:
+		return errors.New("--nodes requires --self")
+	case c.Nodes != 1 && (c.Nodes < benchReplicas || c.Nodes > maxBenchNodes):
+		return fmt.Errorf("--nodes must be 1, or from %d to %d", benchReplicas, maxBenchNodes)
+	case c.KillNode && c.Nodes == 1:
+		return errors.New("--kill-node requires --self and --nodes 3 or more")
+	case c.Production && external:
+		return errors.New("--production cannot configure an external server: use --auth and --tls starttls")
+	case len(c.Metrics) > 0 && !external:
+		return errors.New("--metrics requires the addresses of an external server")
+	}
 	return nil
 }
 
@@ -92,7 +118,7 @@ func (c *benchMixCmd) config() bench.MixConfig {
 	cfg := bench.MixConfig{
 		Profile: c.Profile, SMTP: c.SMTP, Submission: c.Submission, POP3: c.POP3, IMAP: c.IMAP, Auth: c.Auth, TLS: bench.Security(c.TLS), Remote: c.Remote,
 		Users: map[string]int{"sm01": 10_000, "imap": 2000, "today": 500}[c.Profile], UserPattern: c.UserPattern, Password: c.Password,
-		Empty: c.Empty, Compression: 20, Sessions: c.Sessions, Seed: c.Seed, MorePIDs: c.PID,
+		Empty: c.Empty, Compression: 20, Sessions: c.Sessions, Seed: c.Seed, MorePIDs: c.PID, Metrics: c.Metrics, Settings: "unknown",
 		Capacity: c.Capacity, About: c.About, Version: programVersion(), Fresh: c.Self || c.PostfixDovecot,
 	}
 	if c.Quick {
@@ -141,11 +167,8 @@ func (c *benchMixCmd) Run(ctx context.Context, io stdio) error {
 	}
 	ctx, io, stop := io.cancelOnHangup(ctx)
 	defer stop()
-	switch {
-	case c.Self:
-		return c.runSelf(ctx, io, cfg)
-	case c.PostfixDovecot:
-		return c.runPostfixDovecot(ctx, io, cfg)
+	if cfg.Fresh {
+		return c.runTemporary(ctx, io, cfg)
 	}
 	if cfg.Sink, err = net.Listen("tcp", c.Sink); err != nil {
 		return fmt.Errorf("--sink: %w", err)
@@ -153,55 +176,102 @@ func (c *benchMixCmd) Run(ctx context.Context, io stdio) error {
 	return c.measure(ctx, io, cfg)
 }
 
-// runSelf starts a temporary node and measures it.
-func (c *benchMixCmd) runSelf(ctx context.Context, io stdio, cfg bench.MixConfig) (err error) {
+// runTemporary starts a server and measures it.
+func (c *benchMixCmd) runTemporary(ctx context.Context, io stdio, cfg bench.MixConfig) (err error) {
 	if cfg.Sink, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		return err
 	}
 	defer cfg.Sink.Close()
-	n, err := startBenchNode(ctx, cfg.Sink.Addr().String())
+	sender, err := startBenchSender(cmp.Or(cfg.Remote, "elsewhere.invalid"))
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, n.stop()) }()
-	if err := n.createAccounts(ctx, &cfg); err != nil {
+	defer sender.stop()
+	setup := benchSetup{
+		nodes: c.Nodes, accounts: thirdparty.Accounts("user", cfg.Users), smarthost: cfg.Sink.Addr().String(), resolver: sender.socket.LocalAddr().String(),
+	}
+	cfg.Remote = sender.signer.Domain
+	cfg.UserPattern = thirdparty.Pattern
+	cfg.Password = ""
+	cfg.Auth = true
+	cfg.TLS = bench.None
+	cfg.Settings = cheapSettings
+	if c.Production {
+		if err := setup.useProduction(ctx, &cfg, sender); err != nil {
+			return err
+		}
+	}
+	if c.PostfixDovecot {
+		return c.runPostfixDovecot(ctx, io, cfg, setup)
+	}
+	return c.runSelf(ctx, io, cfg, setup)
+}
+
+// runSelf starts Covey and measures it.
+func (c *benchMixCmd) runSelf(ctx context.Context, io stdio, cfg bench.MixConfig, setup benchSetup) (err error) {
+	if cfg.CacheMissCost, err = cacheMissCost(ctx); err != nil {
 		return err
+	}
+	if c.Nodes > 1 {
+		fmt.Fprintf(io.err, "starting %d nodes and waiting for replication\n", c.Nodes)
+	}
+	cluster, err := startBenchCluster(ctx, setup)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, cluster.stop()) }()
+	cluster.configure(&cfg)
+	if c.KillNode {
+		cfg.Kill = cluster.killFirst
+		cfg.MorePIDs = nil
 	}
 	return c.measure(ctx, io, cfg)
 }
 
 // runPostfixDovecot starts Postfix and Dovecot and measures them.
-func (c *benchMixCmd) runPostfixDovecot(ctx context.Context, io stdio, cfg bench.MixConfig) (err error) {
-	if cfg.Sink, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-		return err
-	}
-	defer cfg.Sink.Close()
+func (c *benchMixCmd) runPostfixDovecot(ctx context.Context, io stdio, cfg bench.MixConfig, setup benchSetup) (err error) {
 	dir, err := os.MkdirTemp("", "covey-bench-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	postfix, dovecot, err := thirdparty.StartPostfixDovecot(ctx, thirdparty.Cache(), dir, thirdparty.Accounts("user", cfg.Users), cfg.Sink.Addr().String())
+	stack := new(thirdparty.Stack)
+	cfg.Settings += "; Maildir over LMTP, reused processes, raised process and connection limits, no POP3 flag updates, authentication cache on"
+	if setup.production {
+		stack, err = thirdparty.StartProduction(ctx, thirdparty.Production{
+			Prefix: thirdparty.Cache(), Dir: dir, Accounts: setup.accounts, Sink: setup.smarthost, Resolver: setup.resolver,
+		})
+		cfg.Settings += " (Dovecot still hashes at every login, with one worker per CPU), rspamd without content rules"
+	} else {
+		stack.Postfix, stack.Dovecot, err = thirdparty.StartPostfixDovecot(ctx, thirdparty.Cache(), dir, setup.accounts, setup.smarthost)
+		cfg.Restart = func(ctx context.Context) ([]int, error) { return restartCold(ctx, stack, dir) }
+	}
 	if err != nil {
 		return err
 	}
-	defer func() { postfix.Stop(); dovecot.Stop() }()
-	cfg.Restart = func(ctx context.Context) ([]int, error) {
-		postfix.Stop()
-		dovecot.Stop()
-		err := thirdparty.DropCache(dir)
-		if err == nil {
-			err = dovecot.Restart(ctx)
-		}
-		if err == nil {
-			err = postfix.Restart(ctx)
-		}
-		return []int{postfix.PID, dovecot.PID}, err
-	}
-	cfg.SMTP, cfg.Submission, cfg.POP3, cfg.IMAP = postfix.Addr["smtp"], postfix.Addr["smtp"], dovecot.Addr["pop3"], dovecot.Addr["imap"]
-	cfg.UserPattern, cfg.Password, cfg.TLS, cfg.Auth, cfg.MorePIDs = thirdparty.Pattern, "", bench.None, true, []int{postfix.PID, dovecot.PID}
-	cfg.About = "Postfix " + postfix.Version + " with Dovecot " + dovecot.Version + inMemoryNote(dir)
+	defer stack.Stop()
+	cfg.SMTP = stack.Postfix.Addr["smtp"]
+	cfg.Submission = cfg.SMTP
+	cfg.POP3 = stack.Dovecot.Addr["pop3"]
+	cfg.IMAP = stack.Dovecot.Addr["imap"]
+	cfg.MorePIDs = stack.PIDs()
+	cfg.CacheMissCost = -1
+	cfg.About = "Postfix " + stack.Postfix.Version + " with Dovecot " + stack.Dovecot.Version + " on the generator's machine" + inMemoryNote(dir)
 	return c.measure(ctx, io, cfg)
+}
+
+// restartCold restarts the servers with dir evicted from the page cache, and returns their processes.
+func restartCold(ctx context.Context, stack *thirdparty.Stack, dir string) ([]int, error) {
+	stack.Stop()
+	if err := thirdparty.DropCache(dir); err != nil {
+		return nil, err
+	}
+	for _, server := range stack.Servers() {
+		if err := server.Restart(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return stack.PIDs(), nil
 }
 
 // inMemoryNote returns a caveat for the report if dir is on an in-memory file system.
@@ -213,6 +283,11 @@ func inMemoryNote(dir string) string {
 }
 
 func (c *benchMixCmd) measure(ctx context.Context, io stdio, cfg bench.MixConfig) error {
+	if c.Production {
+		if err := verifySenderChecks(ctx, &cfg); err != nil {
+			return fmt.Errorf("verify the sender checks: %w", err)
+		}
+	}
 	p := &benchProgress{io: io, terminal: isTerminal(io.err)}
 	cfg.Progress = p.show
 	res, runErr := bench.Mix(ctx, cfg)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/covey-mail/covey/bench"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
+	"github.com/covey-mail/covey/internal/thirdparty"
 )
 
 // The whole load against a node of its own, which leaves nothing behind. The profiles
@@ -83,18 +84,17 @@ func TestBenchMixInterrupted(t *testing.T) {
 	if cfg.Sink, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
-	n, err := startBenchNode(ctx, cfg.Sink.Addr().String())
+	cluster, err := startBenchCluster(ctx, benchSetup{nodes: 1, accounts: thirdparty.Accounts("user", cfg.Users), smarthost: cfg.Sink.Addr().String(), resolver: noResolver})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.createAccounts(ctx, &cfg); err != nil {
-		t.Error(err)
-	}
+	cluster.configure(&cfg)
+	n := cluster.nodes[0]
 	cancel()
 	if err := c.measure(ctx, stdio{strings.NewReader(""), io.Discard, io.Discard}, cfg); !errors.Is(err, context.Canceled) {
 		t.Errorf("measured after the end: %v", err)
 	}
-	if err := n.stop(); err != nil || n.cmd.ProcessState == nil {
+	if err := cluster.stop(); err != nil || n.cmd.ProcessState == nil {
 		t.Errorf("stopped %v: %v", n.cmd.ProcessState, err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
@@ -159,6 +159,11 @@ func TestBenchMixCommandLine(t *testing.T) {
 		"cannot be combined with addresses": {"--self", "--smtp=127.0.0.1:1"},
 		"one server at a time":              {"--self", "--postfix-dovecot"},
 		"must be greater than 0":            {"--users=0"},
+		"--nodes must be":                   {"--nodes=2"},
+		"--nodes requires":                  {"--nodes=3", "--postfix-dovecot"},
+		"--kill-node requires":              {"--kill-node"},
+		"--metrics requires":                {"--metrics=127.0.0.1:1"},
+		"--production cannot":               {"--production", "--smtp=127.0.0.1:1", "--pop3=127.0.0.1:1", "--submission=127.0.0.1:1", "--sink=127.0.0.1:0"},
 		"--probes must":                     {"--probes=0"},
 		"--measure must be":                 {"--measure=0s"},
 		"requires all of":                   {"--smtp=127.0.0.1:1", "--pop3=127.0.0.1:1"},

@@ -6,96 +6,92 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
-	"github.com/covey-mail/covey/bench"
 	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
-	"github.com/covey-mail/covey/node/userfile"
 )
 
 // A childNode is a "covey serve" child process that listens on loopback during a benchmark. It is a
 // separate process so that its CPU time can be measured apart from the load generator's. Signals
 // from the terminal reach both.
 type childNode struct {
-	dir    string // holds the data and the log; removed by stop
-	cmd    *exec.Cmd
+	data   string // data directory
+	env    []string
 	addrs  map[string]string // listen address by service
-	exited chan error
-	waited bool // the process has been waited for
+	cmd    *exec.Cmd
+	exited chan struct{} // closed when the process has exited; nil before the first start
 }
 
-// startBenchNode starts a node that relays all outbound mail to smarthost.
-func startBenchNode(ctx context.Context, smarthost string) (*childNode, error) {
-	bin, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	dir, err := os.MkdirTemp("", "covey-bench-")
-	if err != nil {
-		return nil, err
-	}
-	n := &childNode{dir: dir, addrs: make(map[string]string), exited: make(chan error, 1)}
-	n.cmd = exec.Command(bin, "serve", "--data", filepath.Join(dir, "data"))
-	n.cmd.Env = benchEnviron(os.Environ(), smarthost)
-	if err := n.start(ctx); err != nil {
-		if ctx.Err() != nil { // the node's shutdown log is not useful
-			return nil, errors.Join(context.Cause(ctx), n.stop())
+// newChildNode returns a node with the given environment variables. It drops inherited COVEY_
+// variables, which are meant for another node. The ports are not ephemeral, so that no client takes
+// them while the node is down.
+func newChildNode(data string, settings []string) (*childNode, error) {
+	n := &childNode{data: data, addrs: make(map[string]string)}
+	n.env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "COVEY_") })
+	n.env = append(n.env, settings...)
+	for _, service := range []string{"smtp", "submission", "submissions", "lmtp", "imap", "imaps", "pop3", "pop3s", "metrics", "peer", "gossip"} {
+		taken := slices.Collect(maps.Values(n.addrs))
+		addr, err := thirdparty.FreeAddr()
+		for err == nil && slices.Contains(taken, addr) {
+			addr, err = thirdparty.FreeAddr()
 		}
-		log, _ := os.ReadFile(n.logPath())
-		return nil, fmt.Errorf("start benchmark node: %w\n%s", errors.Join(err, n.stop()), log[max(0, len(log)-4096):])
+		if err != nil {
+			return nil, err
+		}
+		n.addrs[service] = addr
+		n.env = append(n.env, "COVEY_LISTEN_"+strings.ToUpper(service)+"="+addr)
 	}
 	return n, nil
 }
 
-func (n *childNode) logPath() string { return filepath.Join(n.dir, "log") }
+func (n *childNode) logPath() string { return n.data + ".log" }
 
-// benchEnviron returns the node's environment. It drops inherited COVEY_ variables, which are meant
-// for another node.
-func benchEnviron(environ []string, smarthost string) []string {
-	env := []string{
-		"COVEY_NODE_HOSTNAME=mail." + demoDomain, "COVEY_OUTBOUND_DISABLED=false", "COVEY_OUTBOUND_SMARTHOST=" + smarthost,
-		"COVEY_OUTBOUND_UNSIGNED=true", // like the other servers measured
-		"COVEY_LIMITS_OUTBOUND_RECIPIENTS=0",
-		"COVEY_LIMITS_PER_ADDRESS=4000", // all users connect from one address
+// start starts the process and waits until the node is ready. Call kill even if it fails.
+func (n *childNode) start(ctx context.Context) error {
+	err := n.launch(ctx)
+	if err == nil || ctx.Err() != nil { // the node's shutdown log is not useful
+		return context.Cause(ctx)
 	}
-	for _, service := range []string{"SMTP", "SUBMISSION", "SUBMISSIONS", "LMTP", "IMAP", "IMAPS", "POP3", "POP3S", "METRICS", "PEER", "GOSSIP"} {
-		env = append(env, "COVEY_LISTEN_"+service+"=127.0.0.1:0")
-	}
-	for _, v := range environ {
-		if !strings.HasPrefix(v, "COVEY_") {
-			env = append(env, v)
-		}
-	}
-	return env
+	log, _ := os.ReadFile(n.logPath())
+	return fmt.Errorf("start benchmark node: %w\n%s", err, log[max(0, len(log)-4096):])
 }
 
-// start starts the process and waits until the node is ready.
-func (n *childNode) start(ctx context.Context) error {
+func (n *childNode) launch(ctx context.Context) error {
+	bin, err := os.Executable()
+	if err != nil {
+		return err
+	}
 	log, err := os.Create(n.logPath())
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	n.cmd.Stderr = log
-	out, err := n.cmd.StdoutPipe()
+	cmd := exec.Command(bin, "serve", "--data", n.data)
+	cmd.Env = n.env
+	cmd.Stderr = log
+	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
 	}
-	if err := n.cmd.Start(); err != nil {
+	if err := cmd.Start(); err != nil {
 		return err
 	}
+	n.cmd = cmd
+	n.exited = make(chan struct{})
 	ready := make(chan bool, 1)
-	go func() { // runs until the process exits; stop waits for that
-		ready <- n.readListeners(out)
+	go func() { // runs until the process exits; kill waits for that
+		ready <- readUntilReady(out)
 		_, _ = io.Copy(io.Discard, out)
-		n.exited <- n.cmd.Wait()
+		_ = cmd.Wait()
+		close(n.exited)
 	}()
 	const timeout = time.Minute
 	select {
@@ -111,77 +107,39 @@ func (n *childNode) start(ctx context.Context) error {
 	}
 }
 
-// readListeners records the node's listen addresses from its output. It reports whether the node
-// became ready.
-func (n *childNode) readListeners(out io.Reader) bool {
+// readUntilReady reads a node's output, and reports whether the node became ready.
+func readUntilReady(out io.Reader) bool {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
-		switch f := strings.Fields(lines.Text()); {
-		case len(f) == 3 && f[0] == "listening":
-			n.addrs[f[1]] = f[2]
-		case len(f) == 1 && f[0] == "ready":
+		if lines.Text() == "ready" {
 			return true
 		}
 	}
 	return false
 }
 
-// stop terminates the process and removes its directory.
-func (n *childNode) stop() error {
-	n.terminate()
-	return os.RemoveAll(n.dir)
+func (n *childNode) status(ctx context.Context) (admin.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	client := admin.NewClient(n.data)
+	defer client.Close()
+	return ops.NodeStatus.Call(ctx, client, admin.Empty{})
 }
 
-// terminate stops the process. It is idempotent.
+// terminate stops a running node gracefully.
 func (n *childNode) terminate() {
-	if n.cmd.Process == nil || n.waited {
-		return
-	}
-	n.waited = true
 	_ = n.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-n.exited:
 	case <-time.After(time.Minute):
+		n.kill()
+	}
+}
+
+// kill sends SIGKILL and waits for the process to exit. It is idempotent.
+func (n *childNode) kill() {
+	if n.exited != nil {
 		_ = n.cmd.Process.Kill()
 		<-n.exited
 	}
-}
-
-// restart restarts the node on the same addresses, with its data evicted from the page cache, and
-// returns the new process ID.
-func (n *childNode) restart(ctx context.Context) ([]int, error) {
-	n.terminate()
-	if err := thirdparty.DropCache(n.dir); err != nil {
-		return nil, err
-	}
-	cmd := exec.Command(n.cmd.Path, n.cmd.Args[1:]...)
-	cmd.Env = n.cmd.Env
-	for service, addr := range n.addrs {
-		cmd.Env = append(cmd.Env, "COVEY_LISTEN_"+strings.ToUpper(service)+"="+addr)
-	}
-	n.cmd, n.waited = cmd, false
-	if err := n.start(ctx); err != nil {
-		return nil, err
-	}
-	return []int{cmd.Process.Pid}, nil
-}
-
-// createAccounts creates the benchmark's accounts and points cfg at the node. The password hashes
-// are very cheap, so that the benchmark measures sessions and not hashing. The node adds SCRAM
-// credentials at each user's first login, which happens before the measurement.
-func (n *childNode) createAccounts(ctx context.Context, cfg *bench.MixConfig) error {
-	c := admin.NewClient(filepath.Join(n.dir, "data"))
-	defer c.Close()
-	if _, err := ops.DomainAdd.Call(ctx, c, admin.Name{Name: thirdparty.Domain}); err != nil {
-		return err
-	}
-	list, err := userfile.Read(strings.NewReader(thirdparty.Lines(thirdparty.Accounts("user", cfg.Users))), userfile.Options{})
-	if err != nil {
-		return err
-	}
-	cfg.SMTP, cfg.Submission, cfg.POP3, cfg.IMAP = n.addrs["smtp"], n.addrs["submission"], n.addrs["pop3"], n.addrs["imap"]
-	cfg.UserPattern, cfg.Password, cfg.TLS = thirdparty.Pattern, "", bench.None
-	cfg.Auth, cfg.PID, cfg.Restart, cfg.About = true, n.cmd.Process.Pid, n.restart, "covey "+programVersion()+", one node with default settings"+inMemoryNote(n.dir)
-	_, err = list.Send(ctx, c, func(admin.ImportResult) {})
-	return err
 }

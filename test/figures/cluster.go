@@ -52,6 +52,7 @@ type clusterConfig struct {
 	smarthost string        // receives all outbound mail; if empty, outbound mail is disabled
 	standbys  int           // how many of the nodes, counted from the last, are permanent standbys
 	delays    map[int]delay // by index: the nodes that their peers reach through a delayProxy
+	env       []string      // more settings for every node, as NAME=value
 }
 
 // ports maps each service to its port, which is the same on every node.
@@ -128,7 +129,7 @@ func settings(host string, cfg clusterConfig) []string {
 	for service, port := range ports {
 		env = append(env, fmt.Sprintf("COVEY_LISTEN_%s=%s:%d", strings.ToUpper(service), host, port))
 	}
-	return env
+	return append(env, cfg.env...)
 }
 
 // addr returns the listen address of one of the node's services.

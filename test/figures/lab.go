@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,8 +38,9 @@ func newBuild(o options) (*build, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &build{options: o, dir: dir}
-	if err = os.Chmod(dir, 0o755); err == nil { // Dovecot's processes run as other users
+	b := &build{options: o, dir: dir, bin: o.binary}
+	err = os.Chmod(dir, 0o755) // Dovecot's processes run as other users
+	if err == nil && b.bin == "" {
 		b.bin, err = process.Build(dir)
 	}
 	if err != nil {
@@ -80,7 +82,7 @@ func (b *build) measureRow(ctx context.Context, r row) (rep report, err error) {
 // machine describes the machine and the software versions.
 func (b *build) machine() string {
 	s := fmt.Sprintf("%d × %s, %s MiB, %s %s, %s, %s, data on %s; covey %s", runtime.NumCPU(), cpuModel(), memory(),
-		runtime.GOOS, thirdparty.Version("uname", "-r"), runtime.Version(), network(), filesystem(b.dir), thirdparty.Version("git", "describe", "--tags", "--always", "--dirty"))
+		runtime.GOOS, thirdparty.Version("uname", "-r"), runtime.Version(), network(), filesystem(b.dir), cmp.Or(b.binary, thirdparty.Version("git", "describe", "--tags", "--always", "--dirty")))
 	if thirdparty.Executable(thirdparty.DovecotBin) {
 		s += "; dovecot " + thirdparty.Version(thirdparty.DovecotBin, "--version")
 	}

@@ -38,6 +38,7 @@ type options struct {
 	users    int           // accounts that receive mail; only for the peers subcommand
 	readers  int           // accounts that are read; only for the peers subcommand
 	dir      string        // where the servers keep their data
+	binary   string        // path of the covey binary to measure; if empty, it is built from this tree
 	older    string        // path of an older covey binary
 	filled   string        // where the large mail store (see filledStore) is kept between runs; if empty, it is temporary
 	corpus   string        // path of labeled mail for the spam row
@@ -112,6 +113,7 @@ func parse(name string, args []string) (options, error) {
 	flags.StringVar(&o.dir, "dir", "", "parent directory for the servers' data (default: a temporary directory on disk)")
 	flags.StringVar(&o.filled, "filled", "", "start, store, segments: directory in which to keep the store of 1,000,000 messages between runs; it is filled as needed")
 	flags.StringVar(&o.corpus, "corpus", "", "spam, space-text: directory or tar archive of labeled mail, with a file named index")
+	flags.StringVar(&o.binary, "binary", "", "path of the covey binary to measure (default: build it from this tree)")
 	flags.StringVar(&o.older, "older", "", "intake, compress-intake: path of an older covey binary")
 	flags.StringVar(&o.prefix, "prefix", thirdparty.Cache(), "directory in which to unpack Debian's postfix and rspamd packages")
 	flags.StringVar(&o.json, "json", "", "also write the figures to this file; all and cluster skip the rows already in it")

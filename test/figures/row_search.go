@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/covey-mail/covey/internal/testenv/prose"
 	"github.com/covey-mail/covey/internal/thirdparty"
@@ -131,23 +131,13 @@ func indexSize(dir string) (sum float64, err error) {
 
 // cpuTime returns the CPU time that a process has used.
 func cpuTime(pid int) (time.Duration, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
+	// The clock that clock_getcpuclockid(3) returns. /proc/PID/stat only has steps of 10 ms.
+	clock := int32(^pid<<3 | 2)
+	var used unix.Timespec
+	if err := unix.ClockGettime(clock, &used); err != nil {
+		return 0, fmt.Errorf("read the CPU time of process %d: %w", pid, err)
 	}
-	_, rest, _ := strings.Cut(string(text), ") ") // the command name may contain spaces
-	var sum int64
-	if fields := strings.Fields(rest); len(fields) > 12 {
-		for _, f := range fields[11:13] { // utime and stime
-			n, err := strconv.ParseInt(f, 10, 64)
-			if err != nil {
-				return 0, err
-			}
-			sum += n
-		}
-	}
-	const ticks = 100 // per second (USER_HZ)
-	return time.Duration(sum) * time.Second / ticks, nil
+	return time.Duration(used.Nano()), nil
 }
 
 // fillMailbox appends n messages to a mailbox of the first account, in batches of the given size.

@@ -36,6 +36,7 @@ func rows() []row {
 func clusterRows() []row {
 	return []row{
 		killRow, consoleRow, restartRow, rateRow, remoteRow, overheadRow, outboundKillRow, clusterMixRow, mtaRow, overloadRow,
+		relayRow, loginsRow, loginCostRow,
 		pairRateRow, pairFreezeRow, pairSwitchRow, takeoverRow, distantStandbyRow, distantLargeRow,
 	}
 }

@@ -56,6 +56,38 @@ func attachmentMail(n int) string {
 	return string(b)
 }
 
+// sizedMail returns text messages of about the given size, with the header of a typical reply.
+func sizedMail(size int) mailSource {
+	const header = `Received: from out.example.net (out.example.net [192.0.2.7])
+	by mx.example.net with ESMTPS id %[1]d; Mon, 2 Mar 2026 10:00:01 +0000
+From: Writer %[2]d <writer%[2]d@example.net>
+To: A Reader <user@example.org>
+Cc: The Team <team@example.net>
+Subject: Re: minutes of meeting %[1]d
+Date: Mon, 2 Mar 2026 10:00:00 +0000
+Message-ID: <%[1]d.reply@mail.example.net>
+In-Reply-To: <%[1]d@mail.example.net>
+References: <%[1]d@mail.example.net>
+User-Agent: Mozilla Thunderbird
+MIME-Version: 1.0
+Content-Type: text/plain; charset=utf-8
+Content-Transfer-Encoding: 7bit
+
+`
+	words := newMailGenerator().words
+	return func(n int) string {
+		rank := rand.NewZipf(rand.New(rand.NewPCG(uint64(n), 4)), 1.1, 2, uint64(len(words)-1))
+		b := fmt.Appendf(nil, header, n, n%97)
+		for len(b) < size {
+			for end := len(b) + 64; len(b) < end; {
+				b = append(append(b, words[rank.Uint64()]...), ' ')
+			}
+			b[len(b)-1] = '\n'
+		}
+		return withCRLF(b)
+	}
+}
+
 // A batch is a range of messages, which go to the accounts in turn.
 type batch struct {
 	mail         mailSource

@@ -204,6 +204,10 @@ func TestFollowerAheadOfItsLeader(t *testing.T) {
 			}
 			c.write("only on the third ", 20)
 			advance(c.t, 2*time.Second) // the commit index is written
+			// Stopping a node takes simulated time, in which the others must not hold an election.
+			for _, p := range c.nodes {
+				p.port.dead.Store(true)
+			}
 			for _, p := range c.nodes {
 				p.crash(1)
 			}

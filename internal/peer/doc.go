@@ -38,12 +38,16 @@
 //	          Code 1: it has a new certificate, which a new link will present.
 //
 // The dialer starts with a hello, whose code is the connection's class: 1 control link, 2 bulk
-// link, 3 stream, 4 join call. Its payload, at most 65 KiB, is empty except for a stream, where it
-// holds the service and the header as byte strings in the format of package wire. The response is
-// an empty reply or an error. After that:
+// link, 3 stream, 4 join call, 5 reusable stream. Its payload, at most 65 KiB, is empty except for a
+// stream, where it holds the service and the header as byte strings in the format of package wire.
+// The response is an empty reply or an error. After that:
 //
 //   - a link carries posts, calls and pings from the dialer, and replies, errors, pongs and a bye
 //     from the acceptor;
 //   - a stream carries raw bytes without frames;
+//   - a reusable stream carries blocks: a 2-byte length, at most 16,382, and that many bytes. An
+//     empty block is the end marker of its direction. Once the dialer has sent and received one, it
+//     may start another stream with a hello of class 5, which gets no response. The acceptor
+//     rejects such a stream by closing the connection;
 //   - a join connection carries one call of at most 1 MiB and its response.
 package peer

@@ -153,10 +153,14 @@ func (c class) String() string {
 
 // A hello is the first frame of a connection.
 type hello struct {
-	class   class
-	service string // streams only
-	header  []byte // streams only
+	class    class
+	reusable bool   // streams only: the data is sent in blocks, and another hello may follow it
+	service  string // streams only
+	header   []byte // streams only
 }
+
+// codeReusable takes the place of the class in the hello of a reusable stream.
+const codeReusable = 5
 
 func (h hello) write(w io.Writer) error {
 	var payload []byte
@@ -164,7 +168,11 @@ func (h hello) write(w io.Writer) error {
 		payload = wire.AppendBytes(payload, h.service)
 		payload = wire.AppendBytes(payload, h.header)
 	}
-	return writeFrame(w, header{typ: frameHello, code: uint8(h.class)}, payload)
+	code := uint8(h.class)
+	if h.reusable {
+		code = codeReusable
+	}
+	return writeFrame(w, header{typ: frameHello, code: code}, payload)
 }
 
 // readHello reads exactly the bytes that hello.write wrote.
@@ -188,6 +196,8 @@ func parseHello(code uint8, payload []byte) (hello, error) {
 		}
 		return h, nil
 	case stream:
+	case codeReusable:
+		h = hello{class: stream, reusable: true}
 	default:
 		return hello{}, covey.Errorf(covey.Invalid, "hello for unknown %s", h.class)
 	}

@@ -47,6 +47,10 @@ type link struct {
 	once   sync.Once          // runs end once
 	sender                    // sender.err can be non-nil before ctx is canceled
 
+	// For streams, on a control link.
+	dials chan struct{} // one element per handshake in progress
+	pool  pool
+
 	// settled is closed when the link is up or calls should stop waiting for it.
 	settled chan struct{}
 
@@ -65,6 +69,8 @@ type link struct {
 
 func newLink(p *peer, c class) *link {
 	l := &link{n: p.n, p: p, class: c, pending: map[uint64]*call{}, settled: make(chan struct{})}
+	l.dials = make(chan struct{}, maxDials)
+	l.pool.release = p.n.release
 	l.sender.init(p.n.cfg.QueueBytes)
 	l.ctx, l.cancel = context.WithCancel(p.n.ctx)
 	return l
@@ -164,6 +170,7 @@ func (l *link) await(ctx context.Context) error {
 
 // retire closes the link once its calls have finished. No new calls may be started on it.
 func (l *link) retire() {
+	l.pool.close()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.retired {
@@ -303,6 +310,7 @@ func (l *link) end(cause error) {
 		l.settleLocked()
 		l.mu.Unlock()
 		l.cancel()
+		l.pool.close()
 		if c == nil {
 			return
 		}

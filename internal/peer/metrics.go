@@ -15,6 +15,7 @@ const (
 type Metrics struct {
 	links     *prometheus.GaugeVec
 	streams   prometheus.Gauge
+	opened    *prometheus.CounterVec
 	received  prometheus.Counter
 	sent      prometheus.Counter
 	dropped   *prometheus.CounterVec
@@ -41,6 +42,7 @@ func NewMetrics() *Metrics {
 		links: prometheus.NewGaugeVec(prometheus.GaugeOpts(
 			name("links", "Open links to other nodes, by class and by which side dialed.")), []string{"class", "dialled_by"}),
 		streams:  prometheus.NewGauge(prometheus.GaugeOpts(name("streams", "Open connections for proxied sessions."))),
+		opened:   vec("streams_opened_total", "Proxied sessions that this node opened, by connection: new or reused.", "connection"),
 		received: counter("received_bytes_total", "Bytes received from other nodes, including TLS overhead."),
 		sent:     counter("sent_bytes_total", "Bytes sent to other nodes, including TLS overhead."),
 		dropped:  vec("posts_dropped_total", "One-way messages that were dropped, by reason.", "reason"),
@@ -60,6 +62,6 @@ func NewMetrics() *Metrics {
 // Collectors returns the collectors to register.
 func (m *Metrics) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{
-		m.links, m.streams, m.received, m.sent, m.dropped, m.calls, m.refused, m.rejected, m.panics, m.dials, m.roundTrip,
+		m.links, m.streams, m.opened, m.received, m.sent, m.dropped, m.calls, m.refused, m.rejected, m.panics, m.dials, m.roundTrip,
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/serve"
 )
 
@@ -39,7 +40,8 @@ type Net struct {
 	refusals   *refusalLog
 	dropped    map[string]prometheus.Counter // by reason
 	callsOK    prometheus.Counter
-	monitoring sync.Once // see startMonitor
+	blocks     memory.Buffers // for the writes of framedConn
+	monitoring sync.Once      // see startMonitor
 
 	posts    [256]atomic.Pointer[postHandler]
 	methods  [256]atomic.Pointer[callHandler]
@@ -172,8 +174,9 @@ func register[F any](slot *atomic.Pointer[F], what string, number uint8, f F) {
 	}
 }
 
-// HandleConn registers the handler for a service, the other end of Dial. f runs in its own
-// goroutine, and the connection is closed when it returns. Close breaks the connection and waits
+// HandleConn registers the handler for a service, the other end of Dial and DialPooled. f runs in
+// its own goroutine, and the stream is closed when it returns. It must return soon after the stream
+// has ended, because the connection's next stream waits for it. Close breaks the connection and waits
 // for f.
 func (n *Net) HandleConn(service string, f func(from covey.NodeID, header []byte, c net.Conn)) {
 	if _, taken := n.services.LoadOrStore(service, f); taken {

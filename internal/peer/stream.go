@@ -17,14 +17,33 @@ import (
 // The connection supports CloseWrite. It is closed by Net.Close, by Recheck if the peer is no
 // longer a member, and when the peer stops responding.
 func (n *Net) Dial(ctx context.Context, to covey.NodeID, service string, header []byte) (net.Conn, error) {
-	if len(service) > maxService || len(header) > MaxHeader {
-		return nil, covey.Errorf(covey.TooBig, "dial node %s: service of %d, header of %d bytes", to, len(service), len(header))
+	h := hello{class: stream, service: service, header: header}
+	l, err := n.linkForStream(ctx, to, h)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.beginDial(ctx); err != nil {
+		return nil, err
+	}
+	defer l.endDial()
+	c, err := n.dialMember(ctx, to, h)
+	if err != nil {
+		return nil, notOpened(ctx, to.String(), err)
+	}
+	n.cfg.Metrics.opened.WithLabelValues("new").Inc()
+	return n.newStream(c), nil
+}
+
+// linkForStream checks a stream's hello and waits for the control link, which tracks whether the peer
+// is reachable.
+func (n *Net) linkForStream(ctx context.Context, to covey.NodeID, h hello) (*link, error) {
+	if len(h.service) > maxService || len(h.header) > MaxHeader {
+		return nil, covey.Errorf(covey.TooBig, "dial node %s: service of %d, header of %d bytes", to, len(h.service), len(h.header))
 	}
 	p, err := n.member(to)
 	if err != nil {
 		return nil, err
 	}
-	// Wait for the control link, which tracks whether the peer is reachable.
 	l, err := p.link(control)
 	if err != nil {
 		return nil, err
@@ -32,12 +51,26 @@ func (n *Net) Dial(ctx context.Context, to covey.NodeID, service string, header 
 	if err := l.await(ctx); err != nil {
 		return nil, notOpened(ctx, to.String(), err)
 	}
-	c, err := n.dialMember(ctx, to, hello{class: stream, service: service, header: header})
-	if err != nil {
-		return nil, notOpened(ctx, to.String(), err)
-	}
-	return n.newStream(c, nil)
+	return l, nil
 }
+
+// maxDials limits the concurrent handshakes for streams to one peer. It is well below the number at
+// which the peer's gate rejects connections.
+const maxDials = 16
+
+// beginDial waits until another stream may be dialed. On success the caller must call endDial.
+func (l *link) beginDial(ctx context.Context) error {
+	select {
+	case l.dials <- struct{}{}:
+		return nil
+	case <-l.ctx.Done():
+		return unreachable(l.p.id, errLinkDown)
+	case <-ctx.Done():
+		return notOpened(ctx, l.p.id.String(), errors.New("waiting for other connections to it"))
+	}
+}
+
+func (l *link) endDial() { <-l.dials }
 
 // notOpened returns the error for a failed dial. Its kind is always Unavailable, whatever the other
 // side reported.
@@ -57,24 +90,23 @@ const streamReadBuffer = 128 << 10
 // A streamConn is a conn that has been handed to another package.
 type streamConn struct {
 	*conn
-	n     *Net
-	once  sync.Once
-	close func() // optional; called by Close
-	err   error
+	n    *Net
+	once sync.Once
+	err  error
 }
 
-func (n *Net) newStream(c *conn, closed func()) (*streamConn, error) {
-	if err := c.sock.SetDeadline(noDeadline); err != nil {
-		n.release(c)
-		return nil, covey.Errorf(covey.Unavailable, "open stream: %w", err)
-	}
-	// A client that stops reading would otherwise pin megabytes of socket buffers on both nodes.
+func (n *Net) newStream(c *conn) *streamConn {
+	limitBuffers(c)
+	n.cfg.Metrics.streams.Inc()
+	return &streamConn{conn: c, n: n}
+}
+
+// limitBuffers keeps a client that stops reading from pinning megabytes of socket buffers on both nodes.
+func limitBuffers(c *conn) {
 	serve.LimitUnsent(c.sock.Conn)
 	if tcp, ok := c.sock.Conn.(*net.TCPConn); ok {
 		_ = tcp.SetReadBuffer(streamReadBuffer) // best effort
 	}
-	n.cfg.Metrics.streams.Inc()
-	return &streamConn{conn: c, n: n, close: closed}, nil
 }
 
 // Close notifies the other side and closes the connection. It is idempotent.
@@ -83,27 +115,29 @@ func (s *streamConn) Close() error {
 		s.err = s.conn.Close()
 		s.n.release(s.conn)
 		s.n.cfg.Metrics.streams.Dec()
-		if s.close != nil {
-			s.close()
-		}
 	})
 	return s.err
 }
 
-// serveStream passes a stream to its handler.
+// serveStream serves a connection of the stream class.
 func (n *Net) serveStream(c *conn, h hello) {
+	if h.reusable {
+		n.serveReusable(c, h)
+		return
+	}
+	n.handleStream(c.remote.Node, h, n.newStream(c))
+}
+
+// handleStream passes a stream to its handler, and then closes it.
+func (n *Net) handleStream(from covey.NodeID, h hello, s net.Conn) {
+	defer s.Close()
 	f, ok := n.services.Load(h.service)
 	if !ok {
 		return
 	}
-	p := n.peer(c.remote.Node)
+	p := n.peer(from)
 	p.markReachable()
 	p.streams.Add(1)
-	s, err := n.newStream(c, func() { p.streams.Add(-1) })
-	if err != nil {
-		p.streams.Add(-1)
-		return
-	}
-	defer s.Close()
-	n.runHandler("stream", p.id, func() { f.(connHandler)(p.id, h.header, s) })
+	defer p.streams.Add(-1)
+	n.runHandler("stream", from, func() { f.(connHandler)(from, h.header, s) })
 }

@@ -3,7 +3,7 @@ package directory
 // Level is the highest cluster level (feature level) that this version supports. It is incremented
 // whenever commands or the protocol between nodes change in a way that earlier versions would not
 // understand. A new feature is used only once Service.Level shows that every member supports it.
-const Level = 25
+const Level = 26
 
 // LevelQueues adds the cross-shard queue (storage command version 2) and the calls that query it.
 const LevelQueues = 2
@@ -107,3 +107,6 @@ const LevelPeople = 24
 
 // LevelLineage requires nodes to compare their histories before they link.
 const LevelLineage = 25
+
+// LevelPooledSessions lets a connection between nodes carry one relayed session after another.
+const LevelPooledSessions = 26

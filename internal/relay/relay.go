@@ -114,7 +114,7 @@ const maxReason = 512
 const responseTimeout = 10 * time.Second
 
 // Accept tells the front end that the session has started.
-func Accept(c net.Conn) error { return respond(c, []byte{0, 0, 0}) }
+func Accept(c net.Conn) error { return send(c, []byte{0, 0, 0}) }
 
 // Reject sends the front end the reason why the session cannot start, and closes the stream.
 func Reject(c net.Conn, cause error) error {
@@ -122,17 +122,36 @@ func Reject(c net.Conn, cause error) error {
 	text = text[:min(len(text), maxReason)]
 	b := []byte{byte(covey.KindOf(cause)) + 1}
 	b = append(binary.LittleEndian.AppendUint16(b, uint16(len(text))), text...)
-	return errors.Join(respond(c, b), c.Close())
+	return errors.Join(send(c, b), c.Close())
 }
 
-func respond(c net.Conn, b []byte) error {
+func send(c net.Conn, b []byte) error {
 	if err := c.SetWriteDeadline(time.Now().Add(responseTimeout)); err != nil {
 		return err
 	}
 	if _, err := c.Write(b); err != nil {
-		return fmt.Errorf("respond to login: %w", err)
+		return fmt.Errorf("start relayed session: %w", err)
 	}
 	return c.SetWriteDeadline(time.Time{})
+}
+
+// Open starts a session on a stream that dial opens with the given header. Errors are as for Await.
+// After an error, none of the client's commands has run, so Open may be retried: pipelined input is
+// sent only once the leader node has accepted the session.
+func Open(ctx context.Context, l Login, dial func(header []byte) (net.Conn, error)) (net.Conn, error) {
+	pipelined := l.Leftover
+	l.Leftover = nil
+	c, err := dial(l.Encode())
+	if err != nil {
+		return nil, err
+	}
+	if err := Await(ctx, c); err != nil {
+		return nil, err
+	}
+	if len(pipelined) > 0 && send(c, pipelined) != nil {
+		_ = c.Close() // some commands may have run, so the Relay reports a lost session
+	}
+	return c, nil
 }
 
 // Await reads the leader node's response. On failure it closes c. The error has the Kind of the
@@ -215,7 +234,7 @@ func (r *Relay) Abort() {
 func (r *Relay) Run() int64 {
 	up := make(chan error, 1)
 	go func() { // returns when either connection ends or Stop is called
-		_, err := io.Copy(r.leader, r.client)
+		_, err := copyPooled(r.leader, r.client)
 		if cw, ok := r.leader.(closeWriter); ok {
 			_ = cw.CloseWrite() // the leader node still answers what it has read
 		} else {
@@ -224,7 +243,7 @@ func (r *Relay) Run() int64 {
 		up <- err
 	}()
 	out := lineTracker{Conn: r.client}
-	_, err := io.Copy(&out, r.leader)
+	_, err := copyPooled(&out, r.leader)
 	if r.stopped() || err != nil { // call stopped before reading r.farewell, which Dismiss may be changing
 		out.writeFarewell(r.farewell)
 	}
@@ -234,6 +253,18 @@ func (r *Relay) Run() int64 {
 	serve.Linger(r.client)
 	_ = r.client.Close()
 	return out.n
+}
+
+// A copyBuffer holds one TLS record, the most that a read from the other node returns.
+type copyBuffer [16 << 10]byte
+
+var copyBuffers = sync.Pool{New: func() any { return new(copyBuffer) }}
+
+// copyPooled is like io.Copy, but reuses its buffer. Most sessions are too short to pay for a new one.
+func copyPooled(dst io.Writer, src io.Reader) (int64, error) {
+	buf := copyBuffers.Get().(*copyBuffer)
+	defer copyBuffers.Put(buf)
+	return io.CopyBuffer(dst, src, buf[:])
 }
 
 // stopped reports whether Stop or Dismiss was called. After it, they have no effect.

@@ -2,11 +2,14 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/relay"
 )
 
@@ -15,25 +18,52 @@ func (l *Links) Homes() relay.Router { return sessionRouter{l} }
 
 type sessionRouter struct{ *Links }
 
-// leaderTimeout limits how long a login may take to find and connect to the leader. If the shard has
-// no leader, Table.Leader fails sooner.
-const leaderTimeout = 5 * time.Second
+const (
+	// leaderTimeout limits how long a login may take to find and connect to the leader. After a
+	// failover, it may be queued behind thousands of others. If the shard has no reachable leader, the
+	// login fails much sooner.
+	leaderTimeout = 50 * time.Second
+	// firstRetryDelay is the pause before the second attempt to open a session. It doubles each time.
+	firstRetryDelay = 10 * time.Millisecond
+	// sessionAttempts makes the pauses add up to more than a second, in which a failed leader is
+	// normally replaced.
+	sessionAttempts = 8
+)
 
+// Home implements relay.Router. It retries after temporary errors, such as a stale pooled connection or
+// a change of leader.
 func (h sessionRouter) Home(ctx context.Context, service string, l relay.Login) (net.Conn, error) {
 	if leader, _ := h.cfg.Table.Known(l.Shard); leader == h.cfg.Folder.ID {
 		return nil, nil // this node is the leader
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	leader, err := h.cfg.Table.Leader(ctx, l.Shard)
-	if err != nil || leader == h.cfg.Folder.ID {
-		return nil, err
+	delay := firstRetryDelay
+	for attempt := 1; ; attempt++ {
+		leader, err := h.cfg.Table.Leader(ctx, l.Shard)
+		if err != nil || leader == h.cfg.Folder.ID {
+			return nil, err
+		}
+		c, err := relay.Open(ctx, l, func(header []byte) (net.Conn, error) {
+			return h.dialSession(ctx, leader, service, header)
+		})
+		if !errors.Is(err, covey.Unavailable) || attempt == sessionAttempts || !ctxtime.Sleep(ctx, delay) {
+			return c, err
+		}
+		delay *= 2
 	}
-	c, err := h.Dial(ctx, leader, service, l.Encode())
+}
+
+func (h sessionRouter) dialSession(ctx context.Context, leader covey.NodeID, service string, header []byte) (net.Conn, error) {
+	dial := h.Dial
+	if d := h.directory.Load(); d != nil && d.Level() >= directory.LevelPooledSessions {
+		dial = h.DialPooled
+	}
+	c, err := dial(ctx, leader, service, header)
 	if err != nil {
 		return nil, covey.Errorf(covey.Unavailable, "session at node %s: %w", leader, err)
 	}
-	return c, relay.Await(ctx, c)
+	return c, nil
 }
 
 // ServeSessions calls the resume function for each session of the given service that another node
@@ -96,4 +126,12 @@ func (h *notifyingConn) Close() error {
 	err := h.Conn.Close()
 	h.once.Do(func() { close(h.closed) })
 	return err
+}
+
+// CloseWrite lets a session that has ended disconnect its client without waiting for it.
+func (h *notifyingConn) CloseWrite() error {
+	if c, ok := h.Conn.(interface{ CloseWrite() error }); ok {
+		return c.CloseWrite()
+	}
+	return errors.ErrUnsupported
 }

@@ -87,6 +87,8 @@ type Conn struct {
 	bulk     sync.Once // calls LimitUnsent at the first write of at least bulkWrite bytes
 	memory   *memory.Reservation
 
+	keepAlive keepAliveState // guarded by l.mu
+
 	mu           sync.Mutex // guards the fields below
 	limits       Limits
 	expired      Expired // sticky once set

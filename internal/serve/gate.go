@@ -22,6 +22,7 @@ const (
 	byTotal   = "total"
 	byAddress = "address"
 	byMemory  = "memory"
+	byFiles   = "files" // counted as byTotal, which a low open file limit also reduces
 )
 
 // A gate enforces the connection limits. The caller supplies the time and does the locking.
@@ -61,7 +62,7 @@ func local(a netip.Addr) bool { return !a.IsValid() || a.IsLoopback() }
 func (g *gate) enter(a netip.Addr, now time.Time) string {
 	b := addrKey(a)
 	limit := g.limit
-	if !local(a) && now.After(g.trusted[b]) {
+	if !g.mayUseReserve(a, now) {
 		limit -= g.reserve
 	}
 	if g.open >= limit {
@@ -75,6 +76,15 @@ func (g *gate) enter(a netip.Addr, now time.Time) string {
 		g.from[b]++
 	}
 	return ""
+}
+
+func (g *gate) mayUseReserve(a netip.Addr, now time.Time) bool {
+	return local(a) || !now.After(g.trusted[addrKey(a)])
+}
+
+// nearLimit reports whether a has used most of the connections that one address is allowed.
+func (g *gate) nearLimit(a netip.Addr) bool {
+	return g.capped(a) && NearLimit(g.from[addrKey(a)], g.perAddr)
 }
 
 func (g *gate) capped(a netip.Addr) bool {

@@ -44,6 +44,7 @@ type proxyListener struct {
 	cfg     ProxyConfig
 	ready   chan acceptResult
 	pending chan struct{} // semaphore for ProxyConfig.Pending
+	stalled bool          // the last wait for pending timed out; used only by acceptLoop
 	notices LimitLog
 
 	start   sync.Once
@@ -129,16 +130,30 @@ func (p *proxyListener) acceptLoop() {
 			p.deliver(acceptResult{c, err}) // after an error, the caller's backoff paces this loop
 			continue
 		}
-		select {
-		case p.pending <- struct{}{}:
-			p.running.Go(func() {
-				p.readHeader(tcp)
-				<-p.pending
-			})
-		default:
+		if !p.acquirePending() {
 			p.reject(tcp, "pending", fmt.Errorf("%d connections are already waiting for their PROXY header", p.cfg.Pending))
+			continue
 		}
+		p.running.Go(func() {
+			p.readHeader(tcp)
+			<-p.pending
+		})
 	}
+}
+
+// acquirePending takes a slot for reading a header. In a burst, connections are accepted faster than
+// their headers are read, so it waits briefly, unless the last wait was in vain.
+func (p *proxyListener) acquirePending() bool {
+	if p.stalled && len(p.pending) == cap(p.pending) {
+		return false
+	}
+	select {
+	case p.pending <- struct{}{}:
+		p.stalled = false
+	case <-time.After(time.Second):
+		p.stalled = true
+	}
+	return !p.stalled
 }
 
 func (p *proxyListener) isProxy(a netip.Addr) bool {

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -119,4 +120,20 @@ func TestOptionalProxyHeader(t *testing.T) {
 	if _, err := io.ReadFull(dial(""), make([]byte, len("127.0.0.1"))); err != nil {
 		t.Errorf("a client that waits before its first request: %v", err)
 	}
+}
+
+func TestBurstWaitsForProxyHeaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &proxyListener{pending: make(chan struct{}, 1)}
+		time.AfterFunc(time.Millisecond, func() { <-p.pending })
+		began := time.Now()
+		for i, want := range []bool{true, true, false, false} {
+			if got := p.acquirePending(); got != want {
+				t.Errorf("connection %d: got %v, want %v", i, got, want)
+			}
+		}
+		if got := time.Since(began); got != time.Second+time.Millisecond {
+			t.Errorf("waited %v, want only one timeout", got)
+		}
+	})
 }

@@ -61,6 +61,15 @@ type Config struct {
 	Memory    *memory.Budget
 	ConnBytes int64
 
+	// SharedFiles counts file descriptors that several listeners share; nil means no limit. A
+	// listener borrows from it for connections beyond OwnFiles, half of which are kept like Reserve.
+	// Conns must not exceed the sum of both.
+	SharedFiles *memory.Budget
+	OwnFiles    int
+
+	// IdleKeepAlive is the time between TCP keepalives after Conn.RelaxKeepAlive; 0 means 10 minutes.
+	IdleKeepAlive time.Duration
+
 	Limits  Limits
 	Logger  *slog.Logger // nil: discard logs
 	Metrics *Metrics     // nil: not reported; listeners may share it
@@ -76,6 +85,7 @@ func (cfg Config) withDefaults(l net.Listener) Config {
 	cfg.PerAddr = cmp.Or(cfg.PerAddr, 50)
 	cfg.Reserve = cmp.Or(cfg.Reserve, cfg.Conns/8)
 	cfg.Reserve = min(max(cfg.Reserve, 0), cfg.Conns/2)
+	cfg.IdleKeepAlive = cmp.Or(cfg.IdleKeepAlive, 10*time.Minute)
 	cfg.Limits = cfg.Limits.withDefaults()
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Metrics = cmp.Or(cfg.Metrics, NewMetrics())
@@ -109,6 +119,8 @@ type Listener struct {
 	refusals int // refusal replies being written, at most maxRefusals
 	gate     gate
 	open     map[*Conn]struct{}
+	relaxed  map[netip.Addr]map[*Conn]struct{} // connections in state keepAliveRelaxed, by addrKey
+	borrowed *memory.Reservation               // from cfg.SharedFiles
 }
 
 // Wrap returns a Listener that accepts connections from l and takes ownership of it.
@@ -121,6 +133,9 @@ func Wrap(l net.Listener, cfg Config) *Listener {
 		done:  make(chan struct{}),
 		gate:  newGate(cfg),
 		open:  make(map[*Conn]struct{}),
+
+		relaxed:  make(map[netip.Addr]map[*Conn]struct{}),
+		borrowed: cfg.SharedFiles.Empty(),
 	}
 }
 
@@ -201,10 +216,27 @@ func (l *Listener) admit(c net.Conn) (*Conn, string) {
 		conn.memory.Release()
 		return nil, reason
 	}
+	if !l.borrowFileLocked(conn) {
+		l.gate.leave(conn.remote)
+		conn.memory.Release()
+		return nil, byFiles
+	}
+	if l.gate.nearLimit(conn.remote) {
+		l.probeAddressLocked(conn.remote)
+	}
 	l.open[conn] = struct{}{}
 	l.cfg.Metrics.Accepted.WithLabelValues(l.cfg.Name).Inc()
 	l.cfg.Metrics.Open.WithLabelValues(l.cfg.Name).Inc()
 	return conn, ""
+}
+
+// borrowFileLocked reports whether there is a descriptor for c, which the gate has counted.
+func (l *Listener) borrowFileLocked(c *Conn) bool {
+	own := l.cfg.OwnFiles
+	if !l.gate.mayUseReserve(c.remote, c.accepted) {
+		own /= 2
+	}
+	return l.borrowed.TryGrowTo(int64(l.gate.open - own))
 }
 
 // leave undoes admit.
@@ -214,13 +246,19 @@ func (l *Listener) leave(c *Conn) {
 	delete(l.open, c)
 	c.memory.Release()
 	l.gate.leave(c.remote)
+	l.borrowed.ShrinkTo(int64(l.gate.open - l.cfg.OwnFiles/2))
+	l.forgetRelaxedLocked(c)
 	l.cfg.Metrics.Open.WithLabelValues(l.cfg.Name).Dec()
 }
 
 // refuse sends c the reason for its refusal and closes it. The write happens in another goroutine,
 // so that a peer that does not read cannot block Accept.
 func (l *Listener) refuse(c net.Conn, reason string) {
-	l.cfg.Metrics.Refused.WithLabelValues(l.cfg.Name, reason).Inc()
+	label := reason
+	if reason == byFiles {
+		label = byTotal
+	}
+	l.cfg.Metrics.Refused.WithLabelValues(l.cfg.Name, label).Inc()
 	l.cfg.Logger.Debug("connection refused", "listener", l.cfg.Name, "remote", c.RemoteAddr(), "reason", reason)
 	var text string
 	switch reason {
@@ -230,9 +268,15 @@ func (l *Listener) refuse(c net.Conn, reason string) {
 	case byMemory:
 		text = "Too many connections, try again later"
 		l.limitLog.Exceeded(l.cfg.Logger, "[limits] memory", l.cfg.Memory.Stats().Limit, "listener", l.cfg.Name, "remote", c.RemoteAddr())
+	case byFiles:
+		text = "Too many connections, try again later"
+		l.limitLog.Exceeded(l.cfg.Logger, "LimitNOFILE", l.cfg.SharedFiles.Stats().Limit, "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	case byAddress:
 		text = fmt.Sprintf("Too many connections from your address, at most %d", l.cfg.PerAddr)
 		l.limitLog.Exceeded(l.cfg.Logger, "[limits] per_address", int64(l.cfg.PerAddr), "listener", l.cfg.Name, "remote", c.RemoteAddr())
+	}
+	if reason != byAddress {
+		l.probeAll()
 	}
 	if !l.startRefusal(c, text) {
 		_ = c.Close()

@@ -183,7 +183,7 @@ func (s *Service) Confirm(ctx context.Context, c Conn, a directory.Account, pass
 		if err != nil {
 			return directory.Account{}, "", err
 		}
-		return s.verifyMain(ctx, user, pass)
+		return s.verifyMain(ctx, n, user, pass)
 	})
 	return err
 }

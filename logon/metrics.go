@@ -1,11 +1,19 @@
 package logon
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/covey-mail/covey/directory/password"
+)
 
 // Metrics holds a Service's counters.
 type Metrics struct {
 	attempts *prometheus.CounterVec
 	cached   prometheus.Counter
+	checks   *prometheus.CounterVec
+	pending  atomic.Int64 // logins that are waiting or being verified
 }
 
 func newMetrics() *Metrics {
@@ -18,7 +26,13 @@ func newMetrics() *Metrics {
 			Name: "covey_logon_cached_total",
 			Help: "Logins verified from the password cache, without hashing.",
 		}),
+		checks: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "covey_logon_password_checks_total",
+			Help: "Checks of uncached passwords, by the method that decided: verifier (SCRAM) or hash.",
+		}, []string{"method"}),
 	}
+	m.checks.WithLabelValues("verifier")
+	m.checks.WithLabelValues("hash")
 	// Alerts cannot see the increase that creates a series.
 	for _, protocol := range []string{"api", "imap", ProtocolManageSieve, "pop3", "submission", "web"} {
 		m.attempts.WithLabelValues(protocol, "limited")
@@ -27,7 +41,18 @@ func newMetrics() *Metrics {
 	return m
 }
 
+func (m *Metrics) countCheck(match password.Match) {
+	method := "hash"
+	if match.ByVerifier {
+		method = "verifier"
+	}
+	m.checks.WithLabelValues(method).Inc()
+}
+
 // Collectors returns the counters for the caller to register.
 func (m *Metrics) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.attempts, m.cached}
+	pending := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "covey_logon_pending", Help: "Logins that are waiting or being verified.",
+	}, func() float64 { return float64(m.pending.Load()) })
+	return []prometheus.Collector{m.attempts, m.cached, m.checks, pending}
 }

@@ -38,6 +38,7 @@ type window struct {
 	failures []time.Time // oldest first; at most limit entries
 	pending  int
 	done     chan struct{} // closed when a pending attempt ends; nil if there are no waiters
+	queue    chan struct{} // held by the one attempt that waits for done, so that thousands do not wake each time
 
 	// The remaining fields are used only for known pairs, which have logged in successfully before.
 	sharedAt      time.Time // when a node last announced the pair to the others
@@ -124,27 +125,46 @@ func newRateLimiter(perAddr, perDay, entries int) *rateLimiter {
 // returns Limit if there have been too many failures, and Unavailable if ctx is done first. The
 // caller must end the attempt with fail, succeed or cancel.
 func (l *rateLimiter) begin(ctx context.Context, from netip.Addr, user string, now func() time.Time) (*attempt, error) {
+	var held chan struct{} // the queue in which this attempt is first
+	leave := func() {
+		if held != nil {
+			<-held
+			held = nil
+		}
+	}
+	defer leave()
 	for {
 		t, wait, err := l.admit(pair{history.Place(from), user}, now())
 		if t != nil || err != nil {
 			return t, err
 		}
+		if wait.queue == held {
+			wait.queue = nil
+		} else {
+			leave()
+			wait.done = nil
+		}
 		select {
-		case <-wait:
+		case wait.queue <- struct{}{}:
+			held = wait.queue
+		case <-wait.done:
 		case <-ctx.Done():
 			return nil, covey.Errorf(covey.Unavailable, "wait to log in: %w", ctx.Err())
 		}
 	}
 }
 
-// admit returns a new attempt, a channel to wait on before calling again, or a Limit error.
-func (l *rateLimiter) admit(p pair, now time.Time) (*attempt, <-chan struct{}, error) {
+// A busyWindow holds the channels of a window whose pending attempts could reach its limit.
+type busyWindow struct{ queue, done chan struct{} }
+
+// admit returns a new attempt, a window to wait for before calling again, or a Limit error.
+func (l *rateLimiter) admit(p pair, now time.Time) (*attempt, busyWindow, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.newAttempt(p)
 	for _, w := range t.enforced {
 		if w.full(now) || w.exhausted(now) {
-			return nil, nil, w.limitError(now)
+			return nil, busyWindow{}, w.limitError(now)
 		}
 	}
 	for _, w := range t.enforced {
@@ -152,13 +172,16 @@ func (l *rateLimiter) admit(p pair, now time.Time) (*attempt, <-chan struct{}, e
 			if w.done == nil {
 				w.done = make(chan struct{})
 			}
-			return nil, w.done, nil
+			if w.queue == nil {
+				w.queue = make(chan struct{}, 1)
+			}
+			return nil, busyWindow{w.queue, w.done}, nil
 		}
 	}
 	for _, w := range t.windows {
 		w.pending++
 	}
-	return t, nil, nil
+	return t, busyWindow{}, nil
 }
 
 // newAttempt returns an attempt for p, creating its windows if necessary.

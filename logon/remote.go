@@ -21,7 +21,7 @@ const remoteCacheTTL = time.Minute
 var errUnconfirmed = covey.Errorf(covey.Unavailable, "the LDAP server is unavailable, and the password is not the last one that worked")
 
 // verifyRemote is verifyMain for an account whose password is verified by an LDAP server.
-func (s *Service) verifyRemote(ctx context.Context, user userRecord, pass string) (directory.Account, string, error) {
+func (s *Service) verifyRemote(ctx context.Context, n loginName, user userRecord, pass string) (directory.Account, string, error) {
 	const maxAttempts = 4
 	for attempt := 1; ; attempt++ {
 		if reason := user.loginBlocker(); reason != "" {
@@ -42,7 +42,7 @@ func (s *Service) verifyRemote(ctx context.Context, user userRecord, pass string
 			return directory.Account{}, "", err
 		}
 		if user.exists && !password.IsRemote(user.Hash) {
-			return s.verifyMain(ctx, user, pass)
+			return s.verifyMain(ctx, n, user, pass)
 		}
 	}
 }
@@ -95,20 +95,30 @@ func (s *Service) matchesHash(ctx context.Context, user userRecord, hash, pass s
 		return false, nil
 	}
 	key := s.verified.key(user.ID, hash, pass)
-	if s.verified.has(key, s.cfg.Now()) {
-		return true, nil
-	}
-	ok, err := s.dir.Hasher().Verify(ctx, hash, pass)
-	if ok {
-		s.verified.add(key, s.cfg.Now())
-	}
-	return ok, err
+	return s.checkOnce(ctx, checkKey{password: key}, func() (ok bool, err error) {
+		err = s.hashing.run(ctx, func() (err error) {
+			ok, err = s.dir.Hasher().Verify(ctx, hash, pass)
+			return err
+		})
+		if err != nil {
+			return false, err
+		}
+		s.metrics.countCheck(password.Match{OK: ok})
+		if ok {
+			s.verified.add(key, s.cfg.Now())
+		}
+		return ok, nil
+	})
 }
 
 // storeLastPassword replicates a hash of a password that the server has just accepted. It returns
 // errPasswordStored on success.
 func (s *Service) storeLastPassword(ctx context.Context, user userRecord, pass string) error {
-	hash, err := s.dir.Hasher().Hash(ctx, pass)
+	var hash string
+	err := s.hashing.run(ctx, func() (err error) {
+		hash, err = s.dir.Hasher().Hash(ctx, pass)
+		return err
+	})
 	if err != nil {
 		return err
 	}

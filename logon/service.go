@@ -37,13 +37,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"runtime"
 	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/flight"
 	"github.com/covey-mail/covey/logon/history"
 )
 
@@ -143,6 +144,8 @@ type Service struct {
 	log         *slog.Logger
 	limiter     *rateLimiter
 	verified    *passwordCache
+	hashing     *hashQueue
+	checks      flight.Group[checkKey, bool]
 	enabled     accountCache
 	revocations *revocations
 	sessions    *sessions
@@ -166,6 +169,7 @@ func New(cfg Config) (*Service, error) {
 		log:         cfg.Logger.With("component", "logon"),
 		limiter:     newRateLimiter(cfg.PerAddr, cfg.PerDay, cfg.Entries),
 		verified:    newPasswordCache(cfg.CachedPasswords),
+		hashing:     newHashQueue(runtime.GOMAXPROCS(0)),
 		revocations: newRevocations(cfg.Entries),
 		sessions:    newSessions(),
 		metrics:     newMetrics(),
@@ -279,14 +283,17 @@ func (s *Service) runAttempt(ctx context.Context, c Conn, n loginName, pass stri
 		s.metrics.attempts.WithLabelValues(c.Protocol, "unavailable").Inc()
 		return directory.Account{}, err
 	}
+	s.metrics.pending.Add(1)
 	t, err := s.limiter.begin(ctx, c.Remote, n.key, s.cfg.Now)
 	if errors.Is(err, covey.Limit) && s.restoreKnownAddress(ctx, c, n) {
 		t, err = s.limiter.begin(ctx, c.Remote, n.key, s.cfg.Now)
 	}
 	if err != nil {
+		s.metrics.pending.Add(-1)
 		return directory.Account{}, s.rejectUnverified(ctx, c, n, start, err)
 	}
 	account, reason, err := verify()
+	s.metrics.pending.Add(-1)
 	if err == nil && reason == "" { // only the account's owner may learn its state
 		err = account.CheckMigrating()
 	}
@@ -300,6 +307,10 @@ func (s *Service) runAttempt(ctx context.Context, c Conn, n loginName, pass stri
 		failures := s.countGuess(t, pass)
 		s.report(ctx, c, n, "unavailable", "the LDAP server is unavailable")
 		s.delayFailure(ctx, start, failures)
+		return directory.Account{}, err
+	case errors.Is(err, errAbandoned):
+		s.countGuess(t, pass)
+		s.metrics.attempts.WithLabelValues(c.Protocol, "unavailable").Inc()
 		return directory.Account{}, err
 	case err != nil:
 		s.limiter.cancel(t)
@@ -390,7 +401,7 @@ func (s *Service) verifyPassword(ctx context.Context, c Conn, n loginName, pass 
 	if p, ok := user.matchAppPassword(pass); ok && user.loginBlocker() == "" {
 		return user.loginWithAppPassword(p, c)
 	}
-	a, reason, err := s.verifyMain(ctx, user, pass)
+	a, reason, err := s.verifyMain(ctx, n, user, pass)
 	if err != nil || reason != "" {
 		return a, reason, err
 	}
@@ -423,62 +434,3 @@ func (s *Service) afterFirstFactor(c Conn, user userRecord, a directory.Account)
 // authentication is on. The password was correct, so it does not count as a guess, and a client
 // that the owner forgot to reconfigure cannot cause a lockout.
 const needsAppPassword = "two-factor authentication is on, so mail clients need an app password"
-
-// verifyMain checks a password against the account's main password. It takes the same time whether
-// or not the user exists.
-func (s *Service) verifyMain(ctx context.Context, creds userRecord, pass string) (directory.Account, string, error) {
-	if err := password.Acceptable(pass); err != nil {
-		return directory.Account{}, err.Error(), nil
-	}
-	if password.IsRemote(creds.Hash) {
-		return s.verifyRemote(ctx, creds, pass)
-	}
-	reason, hash := creds.loginBlocker(), creds.Hash
-	if hash == "" {
-		hash, reason = password.Nobody(), cmp.Or(reason, "account has no password")
-	}
-	key := s.verified.key(creds.ID, hash, pass)
-	if reason == "" && s.verified.has(key, s.cfg.Now()) {
-		s.metrics.cached.Inc()
-		return creds.Account, "", nil
-	}
-	ok, err := s.dir.Hasher().Verify(ctx, hash, pass)
-	switch {
-	case err != nil:
-		return directory.Account{}, "", err
-	case reason != "":
-		return directory.Account{}, reason, nil
-	case !ok:
-		return directory.Account{}, "wrong password", nil
-	}
-	s.verified.add(key, s.cfg.Now())
-	s.updateVerifier(ctx, creds, pass)
-	return creds.Account, "", nil
-}
-
-// updateVerifier computes the account's SCRAM verifier while the password is available. It does so
-// if the verifier is missing (an imported account), has too few iterations, or has a different salt
-// from the app passwords. After an error, the next login retries.
-//
-// Only one existing verifier is replaced at a time, so that logins do not slow down when all users
-// reconnect after an upgrade.
-func (s *Service) updateVerifier(ctx context.Context, creds userRecord, pass string) {
-	if !password.Renewable(creds.Verifier) && creds.hasSharedSalt() {
-		return
-	}
-	if creds.Verifier != "" {
-		if !s.renewing.TryLock() {
-			return
-		}
-		defer s.renewing.Unlock()
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	verifier, err := s.dir.Hasher().ScramLike(ctx, pass, creds.saltTemplate())
-	if err == nil {
-		err = s.dir.SetVerifier(ctx, creds.Credentials, verifier)
-	}
-	if err != nil {
-		s.log.Info("cannot store SCRAM verifier", "account", creds.Address, "error", err)
-	}
-}

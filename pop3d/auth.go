@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/serve"
 )
 
 // authorization handles the commands of the AUTHORIZATION state.
@@ -24,7 +25,7 @@ func (s *session) authorization(ctx context.Context, verb, arg string) error {
 	if verb == "USER" {
 		return s.setUser(arg)
 	}
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	ctx, cancel := context.WithTimeout(serve.WithClient(ctx, s.conn), authTimeout)
 	defer cancel()
 	if verb == "PASS" {
 		return s.pass(ctx, arg)
@@ -186,6 +187,8 @@ func (s *session) failed(err error) error {
 
 // completeLogin opens the maildrop of an authenticated user, on this node or on the shard's leader node.
 func (s *session) completeLogin(ctx context.Context, acct directory.Account) error {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
 	s.account = acct
 	if s.srv.cfg.Homes != nil {
 		upstream, err := s.dialLeader(ctx, acct)

@@ -34,6 +34,8 @@ const (
 	// commandTimeout bounds a command's calls to other services. Sending a message is bounded by
 	// the connection's timeouts instead.
 	commandTimeout = time.Minute
+	// authTimeout bounds PASS and AUTH, which may wait behind thousands of logins after a failover.
+	authTimeout = 3 * time.Minute
 	// handshakeTimeout bounds a TLS handshake.
 	handshakeTimeout = 30 * time.Second
 )

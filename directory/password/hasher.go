@@ -154,7 +154,7 @@ func (h *Hasher) ScramLike(ctx context.Context, password, like string) (string, 
 	}
 	defer h.release()
 	if v, err := ParseScram(like); err == nil && v.Iterations == ScramIterations {
-		return deriveScram(password, v.Salt, v.Iterations).String(), nil
+		return deriveScram(password, v.Salt, v.Iterations).encodeFor(password), nil
 	}
-	return newScram(password).String(), nil
+	return newScram(password).encodeFor(password), nil
 }

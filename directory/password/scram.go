@@ -29,6 +29,8 @@ const OldIterations = 4096
 // ScramSalt is the length of a SCRAM salt in bytes.
 const ScramSalt = 16
 
+const scramPrefix = "{SCRAM-SHA-256}"
+
 // A Scram is a server-side SCRAM-SHA-256 verifier (RFC 5802 section 3, RFC 7677).
 type Scram struct {
 	Iterations int
@@ -41,14 +43,14 @@ type Scram struct {
 // with the binary fields in base64.
 func (s Scram) String() string {
 	b64 := base64.StdEncoding.EncodeToString
-	return fmt.Sprintf("{SCRAM-SHA-256}%d,%s,%s,%s", s.Iterations, b64(s.Salt), b64(s.StoredKey), b64(s.ServerKey))
+	return fmt.Sprintf(scramPrefix+"%d,%s,%s,%s", s.Iterations, b64(s.Salt), b64(s.StoredKey), b64(s.ServerKey))
 }
 
 // ParseScram is the inverse of Scram.String. It accepts iteration counts from OldIterations to
 // 1,000,000.
 func ParseScram(s string) (Scram, error) {
 	malformed := covey.Errorf(covey.Invalid, "SCRAM verifier: want {SCRAM-SHA-256}iterations,salt,key,key")
-	value, ok := strings.CutPrefix(s, "{SCRAM-SHA-256}")
+	value, ok := strings.CutPrefix(s, scramPrefix)
 	f := strings.Split(value, ",")
 	if !ok || len(s) > MaxHash || len(f) != 4 {
 		return Scram{}, malformed

@@ -64,6 +64,10 @@ type Config struct {
 	// part of every object ID (RFC 8474), unless it is 0. A nil function is treated as 0.
 	Era func() uint64
 
+	// NearLimit is called for each login to an account that has used three quarters of PerUser. It
+	// should have Probe called on every node, and must not block. If nil, only this Server probes.
+	NearLimit func(covey.AccountID)
+
 	// Zone is the time zone for SEARCH dates and INTERNALDATE. The default is the host's zone.
 	Zone *time.Location
 

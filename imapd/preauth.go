@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/emersion/go-imap/v2"
@@ -61,11 +62,13 @@ type preauth struct {
 	errorCount int
 	login      *login // set once the client has logged in
 	closing    bool   // close the connection after this command
+
+	account atomic.Uint64 // the authenticated account's ID, for Server.Probe
 }
 
 func newPreauth(s *Server, conn net.Conn) *preauth {
 	f := &preauth{s: s, raw: conn, conn: conn, id: fmt.Sprintf("%011x", rand.Uint64()>>20)}
-	f.ctx, f.cancel = context.WithTimeout(context.Background(), s.cfg.LoginTime)
+	f.ctx, f.cancel = context.WithTimeout(serve.WithClient(context.Background(), conn), s.cfg.LoginTime)
 	_, f.tls = conn.(*tls.Conn)
 	f.resetScanner()
 	return f
@@ -266,6 +269,7 @@ func (f *preauth) finish(cmd *command, mech string, acct directory.Account, err 
 		Account: acct, Remote: f.conn.RemoteAddr().String(), Session: f.id,
 		TLS: f.tls, Mechanism: mech, Leftover: bytes.Clone(leftover),
 	}
+	f.account.Store(uint64(acct.ID))
 	if err := f.s.admit(f.ctx, l); err != nil {
 		return f.failed(cmd.tag, err)
 	}

@@ -2,6 +2,7 @@ package imapd
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net"
 	"slices"
@@ -28,6 +29,9 @@ func (s *Server) admit(ctx context.Context, l *login) error {
 			Remote: l.Remote, Session: l.Session, TLS: l.TLS, Mechanism: l.Mechanism, Leftover: l.Leftover,
 			Delegate: logon.RelayedDelegate(l.Account),
 		})
+		if errors.Is(err, covey.InUse) { // a leader with an older version does not report this
+			s.reportNearLimit(l.Account.ID)
+		}
 		if l.upstream = home; home != nil || err != nil {
 			return err
 		}
@@ -48,6 +52,7 @@ func (s *Server) undoAdmit(l *login) {
 func (s *Server) relay(conn net.Conn, l login) {
 	if c := serve.From(conn); c != nil {
 		c.Trust()
+		c.RelaxKeepAlive()
 		c.Renew(serve.Limits{Idle: s.cfg.IdleTime + time.Minute, Write: s.cfg.WriteTime + time.Minute})
 	}
 	_ = conn.SetDeadline(time.Time{}) // if the connection is closed, the next read fails

@@ -133,6 +133,7 @@ func (s *Server) endPreauth(f *preauth) {
 func (s *Server) begin(conn net.Conn, l login) {
 	if c := serve.From(conn); c != nil {
 		c.Trust()
+		c.RelaxKeepAlive()
 		c.Renew(serve.Limits{Idle: s.cfg.IdleTime + time.Minute, Write: s.cfg.WriteTime + time.Minute})
 	}
 	c := newSession(s, conn, l)
@@ -170,19 +171,28 @@ func sessionKeyOf(a directory.Account) sessionKey { return sessionKey{a.ID, a.Ac
 
 // acquireSession counts a new session for an account. It returns covey.InUse if the account has too many.
 func (s *Server) acquireSession(a directory.Account) error {
+	open, err := s.countSession(a)
+	if serve.NearLimit(open, s.cfg.PerUser) {
+		s.reportNearLimit(a.ID)
+	}
+	return err
+}
+
+// countSession is the part of acquireSession that holds s.mu. It returns the account's session count.
+func (s *Server) countSession(a directory.Account) (int, error) {
 	key := sessionKeyOf(a)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping {
-		return covey.Errorf(covey.Unavailable, "server is stopping")
+		return 0, covey.Errorf(covey.Unavailable, "server is stopping")
 	}
 	if s.perUser[key] >= s.cfg.PerUser {
 		s.cfg.Metrics.Refused.WithLabelValues("sessions").Inc()
 		s.notices.Exceeded(s.cfg.Logger, "[limits] sessions_per_user", int64(s.cfg.PerUser), "account_id", a.ID, logon.DelegateAttr(a))
-		return covey.Errorf(covey.InUse, "account has %d sessions", s.perUser[key])
+		return s.perUser[key], covey.Errorf(covey.InUse, "account has %d sessions", s.perUser[key])
 	}
 	s.perUser[key]++
-	return nil
+	return s.perUser[key], nil
 }
 
 // releaseSession decrements an account's session count.

@@ -174,6 +174,10 @@ type LimitsConfig struct {
 
 	// How long webmail delays a sent message so that the user can undo it; 0 turns undo off.
 	UndoSend Duration `toml:"undo_send"`
+
+	// Time between TCP keepalives to an idle IMAP client. Keep it below the idle timeout
+	// of any firewall or load balancer in front of the node.
+	IMAPKeepAlive Duration `toml:"imap_keepalive"`
 }
 
 // WebmailConfig is the [webmail] table.
@@ -246,10 +250,11 @@ func DefaultConfig(data string, offset int) Config {
 			Peer:    on("", 7947), Gossip: on("", 7946),
 		},
 		Limits: LimitsConfig{
-			MessageSize: 50 << 20, Recipients: 100, Connections: 4000, PerAddress: 50, SessionsPerUser: 50,
+			MessageSize: 50 << 20, Recipients: 100, Connections: 8000, PerAddress: 50, SessionsPerUser: 50,
 			ClearTextLogin: "loopback", LocalSenders: "mark", DiskReserve: 64 << 20, CheckpointEvery: Duration(time.Minute),
 			CompactEvery: Duration(5 * time.Second), ScrubEvery: Duration(7 * 24 * time.Hour), SegmentSize: 64 << 20, LogKeep: 256 << 20,
 			OutboundRecipients: 500, UndoSend: Duration(15 * time.Second), CompressAfter: Duration(24 * time.Hour),
+			IMAPKeepAlive: Duration(10 * time.Minute),
 		},
 		DNS:      DNSConfig{TTL: Duration(dnsd.DefaultTTL), RateLimit: dnsd.DefaultRateLimit},
 		Inbound:  defaultInbound(),
@@ -345,6 +350,7 @@ func (c *Config) fillDefaults() {
 	l.MessageSize = cmp.Or(l.MessageSize, d.MessageSize)
 	l.Recipients = cmp.Or(l.Recipients, d.Recipients)
 	l.Connections = cmp.Or(l.Connections, d.Connections)
+	l.IMAPKeepAlive = cmp.Or(l.IMAPKeepAlive, d.IMAPKeepAlive)
 	l.PerAddress = cmp.Or(l.PerAddress, d.PerAddress)
 	l.SessionsPerUser = cmp.Or(l.SessionsPerUser, d.SessionsPerUser)
 	l.ClearTextLogin = cmp.Or(l.ClearTextLogin, d.ClearTextLogin)
@@ -395,7 +401,7 @@ func (l LimitsConfig) validate() error {
 		{"sessions_per_user", int64(l.SessionsPerUser)}, {"disk_reserve", l.DiskReserve},
 		{"checkpoint_every", int64(l.CheckpointEvery)}, {"compact_every", int64(l.CompactEvery)}, {"compress_after", int64(l.CompressAfter)},
 		{"scrub_every", int64(l.ScrubEvery)}, {"segment_size", l.SegmentSize}, {"log_keep", l.LogKeep},
-		{"outbound_recipients", int64(l.OutboundRecipients)}, {"undo_send", int64(l.UndoSend)},
+		{"outbound_recipients", int64(l.OutboundRecipients)}, {"undo_send", int64(l.UndoSend)}, {"imap_keepalive", int64(l.IMAPKeepAlive)},
 	} {
 		if k.value < 0 {
 			return covey.Errorf(covey.Invalid, "[limits] %s is negative", k.name)

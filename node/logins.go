@@ -77,14 +77,17 @@ func (s *loginSharer) take() []logon.LoginOutcome {
 func (s *loginSharer) run(ctx context.Context) {
 	onSignal(ctx, s.wake, shareInterval, func() {
 		if outcomes := s.take(); len(outcomes) > 0 {
-			message := logon.AppendOutcomes(nil, outcomes)
-			for _, m := range s.directory.Nodes() {
-				if m.ID != s.self {
-					s.links.Post(m.ID, cluster.KindLogon, message)
-				}
-			}
+			s.broadcast(logon.AppendOutcomes(nil, outcomes))
 		}
 	})
+}
+
+func (s *loginSharer) broadcast(message []byte) {
+	for _, m := range s.directory.Nodes() {
+		if m.ID != s.self {
+			s.links.Post(m.ID, cluster.KindLogon, message)
+		}
+	}
 }
 
 // onSignal calls fn each time wake receives a value, at most once per interval, until ctx is
@@ -105,6 +108,7 @@ func onSignal(ctx context.Context, wake <-chan struct{}, interval time.Duration,
 
 func (n *Node) startLogon() (err error) {
 	n.sharer = newLoginSharer(n.dataDir.ID, n.links, n.engine.directory)
+	n.servers.prober = newSessionProber()
 	n.revoked = make(chan struct{}, 1)
 	n.history = history.New(history.Config{
 		Path: n.dataDir.Path("logons.db"), FS: n.sys.FS, VFS: n.sys.VFS, Room: n.disk.checkSpace, Logger: n.cfg.Logger,
@@ -127,6 +131,10 @@ func (n *Node) startLogon() (err error) {
 // receiveLogins counts the login attempts reported by another node. The peer is authenticated, so a
 // message that cannot be parsed comes from a different version.
 func (n *Node) receiveLogins(from covey.NodeID, message []byte) {
+	if len(message) > 0 && message[0] == probeMessage {
+		n.servers.prober.receive(message[1:])
+		return
+	}
 	outcomes, err := logon.ParseOutcomes(message)
 	if err != nil {
 		n.log.Debug("cannot parse login attempts from another node", "from", from.String(), "err", err)

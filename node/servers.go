@@ -53,6 +53,8 @@ type servers struct {
 	admin    *httpServer
 	log      *slog.Logger    // counts panics
 	maxConns int             // connection limit per listener
+	readers  readerFiles     // replaces maxConns for IMAP and POP3
+	prober   *sessionProber  // created with the logon service
 	proxies  []netip.Prefix  // trusted webmail proxies
 	searches *search.Limiter // shared by IMAP and webmail
 	serving  sync.WaitGroup  // the mail servers' Serve calls
@@ -76,6 +78,7 @@ func (n *Node) startServers(context.Context) error {
 	n.links.ServeSessions(pop3d.Service, n.servers.pop3.Resume)
 	n.links.ServeSessions(managesieved.Service, n.servers.sieve.Resume)
 	n.background.Go(func() { n.recheckSessions(n.work) })
+	n.background.Go(func() { n.servers.prober.run(n.work, n.servers.imap.Probe, n.sharer.broadcast) })
 	open, err := n.openListeners()
 	if err != nil {
 		return err
@@ -166,9 +169,10 @@ func (n *Node) awaitPort(ctx context.Context, service, addr string, mode os.File
 
 func (n *Node) newServers() (err error) {
 	lim := n.cfg.Limits
+	n.servers.readers = newReaderFiles(n.cfg)
 	if n.servers.maxConns = n.cfg.connections(); n.servers.maxConns < lim.Connections {
 		n.log.Warn("connection limit reduced: raise the open file limit (ulimit -n, LimitNOFILE)",
-			"configured", lim.Connections, "connections", n.servers.maxConns, "files", n.cfg.Files)
+			"configured", lim.Connections, "connections", n.servers.maxConns, "imap_pop3", n.servers.readers.conns, "files", n.cfg.Files)
 	}
 	clearText := logon.ClearTextLoopback
 	if lim.ClearTextLogin == "never" {
@@ -199,6 +203,7 @@ func (n *Node) newServers() (err error) {
 	n.servers.imap, err = imapd.New(imapd.Config{
 		Logons: n.logon, Mailboxes: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), ClearText: clearText,
 		Alike:       func() bool { return n.engine.directory.Level() >= directory.LevelSessions },
+		NearLimit:   n.servers.prober.request,
 		Era:         n.engine.directory.EraID,
 		Latest:      func() bool { return n.engine.directory.Level() >= directory.LevelHeadings },
 		AppendLimit: lim.MessageSize, PerUser: lim.SessionsPerUser, Memory: n.memory.requests, Searches: n.servers.searches, Logger: n.servers.log, Metrics: im,
@@ -293,6 +298,10 @@ func (n *Node) serveMail(name string, l net.Listener) {
 func (n *Node) wrap(name string, l net.Listener) net.Listener {
 	cfg := serve.Config{
 		Name: name, Conns: n.servers.maxConns, PerAddr: n.cfg.Limits.PerAddress, Logger: n.cfg.Logger, Metrics: n.conns,
+		IdleKeepAlive: time.Duration(n.cfg.Limits.IMAPKeepAlive),
+	}
+	if strings.HasPrefix(name, "imap") || strings.HasPrefix(name, "pop3") {
+		cfg = n.servers.readers.limit(cfg)
 	}
 	connBytes := int64(readerConnBytes)
 	if strings.HasPrefix(name, "http") {

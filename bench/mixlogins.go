@@ -12,12 +12,15 @@ type MixCacheMisses struct {
 	Logins  float64 `json:"logins_per_second"`
 	CostMS  float64 `json:"cpu_ms_per_miss"`
 	Assumed bool    `json:"cost_assumed,omitempty"` // the server's real cost is unknown
-	MinCPUs float64 `json:"cpus_at_least"`          // if each user misses once per day and node
+	CPUs    float64 `json:"cpus"`                   // if every node caches every password for a day, as Covey does
 	MaxCPUs float64 `json:"cpus_at_most"`           // if every login misses
 }
 
 // assumedMissCost is about what Covey needs with its default hashes.
 const assumedMissCost = 12 * time.Millisecond
+
+// peakHourShare is the fraction of a day's sessions that fall into the simulated hour.
+const peakHourShare = 0.15
 
 // cacheMisses returns the estimate for a load, or nil if no misses are hidden.
 func (m *mix) cacheMisses(l *MixLoad) *MixCacheMisses {
@@ -33,11 +36,12 @@ func (m *mix) cacheMisses(l *MixLoad) *MixCacheMisses {
 	if m.cfg.Auth {
 		perUser += m.profile.rates[fromUsers]
 	}
-	daily := float64(len(m.reading.addrs())) / (24 * time.Hour).Seconds()
+	// A miss is followed by a day in which the user's logins at that node are hits.
+	hits := perUser * time.Hour.Seconds() / peakHourShare / float64(len(m.reading.addrs()))
 	e.Logins = perUser * l.users()
 	e.CostMS = 1000 * cost.Seconds()
-	e.MinCPUs = min(daily, perUser) * l.users() * cost.Seconds()
 	e.MaxCPUs = e.Logins * cost.Seconds()
+	e.CPUs = e.MaxCPUs / (1 + hits)
 	return e
 }
 
@@ -46,8 +50,8 @@ func (e *MixCacheMisses) remark() string {
 	if e.Assumed {
 		source = "assumed"
 	}
-	return fmt.Sprintf("time compression hides password cache misses: at %.0f ms each (%s), real users would need between %.2f more CPUs (one miss per user, node and day) and %.2f (all %.0f logins per second miss)",
-		e.CostMS, source, e.MinCPUs, e.MaxCPUs, e.Logins)
+	return fmt.Sprintf("time compression hides password cache misses: at %.0f ms each (%s), real users would need %.2f more CPUs if passwords are cached for a day, and %.2f if all %.0f logins per second miss",
+		e.CostMS, source, e.CPUs, e.MaxCPUs, e.Logins)
 }
 
 // warmPasswords logs every user in at every node of a cluster. Otherwise a day's cache misses would

@@ -59,21 +59,21 @@ services:
     hostname: node1
     environment: {<<: *environment, COVEY_NODE_HOSTNAME: node1.example.org, COVEY_NODE_ADVERTISE: node1}
     volumes: ["node1:/var/lib/covey", "secret:/secret", "backups:/var/backups/covey", "./setup:/setup:ro,z"]
-    ports: ["127.0.0.1:2525:25", "127.0.0.1:2587:587", "127.0.0.1:2993:993", "127.0.0.1:2995:995", "127.0.0.1:2443:443", "127.0.0.1:2926:9926"]
+    ports: ["127.0.0.1:2525:25", "127.0.0.1:2587:587", "127.0.0.1:2110:110", "127.0.0.1:2143:143", "127.0.0.1:2993:993", "127.0.0.1:2995:995", "127.0.0.1:2443:443", "127.0.0.1:2926:9926"]
 
   node2:
     <<: *node
     hostname: node2
     environment: {<<: *environment, COVEY_NODE_HOSTNAME: node2.example.org, COVEY_NODE_ADVERTISE: node2}
     volumes: ["node2:/var/lib/covey", "secret:/secret", "backups:/var/backups/covey", "./setup:/setup:ro,z"]
-    ports: ["127.0.0.1:3525:25", "127.0.0.1:3587:587", "127.0.0.1:3993:993", "127.0.0.1:3995:995", "127.0.0.1:3443:443", "127.0.0.1:3926:9926"]
+    ports: ["127.0.0.1:3525:25", "127.0.0.1:3587:587", "127.0.0.1:3110:110", "127.0.0.1:3143:143", "127.0.0.1:3993:993", "127.0.0.1:3995:995", "127.0.0.1:3443:443", "127.0.0.1:3926:9926"]
 
   node3:
     <<: *node
     hostname: node3
     environment: {<<: *environment, COVEY_NODE_HOSTNAME: node3.example.org, COVEY_NODE_ADVERTISE: node3}
     volumes: ["node3:/var/lib/covey", "secret:/secret", "backups:/var/backups/covey", "./setup:/setup:ro,z"]
-    ports: ["127.0.0.1:4525:25", "127.0.0.1:4587:587", "127.0.0.1:4993:993", "127.0.0.1:4995:995", "127.0.0.1:4443:443", "127.0.0.1:4926:9926"]
+    ports: ["127.0.0.1:4525:25", "127.0.0.1:4587:587", "127.0.0.1:4110:110", "127.0.0.1:4143:143", "127.0.0.1:4993:993", "127.0.0.1:4995:995", "127.0.0.1:4443:443", "127.0.0.1:4926:9926"]
 
   # Runs one command on node1's volumes, for imports, exports and restores. It is not started
   # by "up". Do not use "run node1" for this: that container would answer to node1's name.

@@ -113,7 +113,7 @@ func (c *benchCluster) awaitBalance(ctx context.Context) error {
 }
 
 // checkBalance returns an error unless every shard has its voters, all replicas are up to date, and
-// each node leads its share of the mailbox shards.
+// each node leads its share of the shards, which include the directory.
 func checkBalance(s *admin.Status, nodes int) error {
 	const maxLag = 100 // log entries
 	leads := make(map[string]int)
@@ -130,10 +130,7 @@ func checkBalance(s *admin.Status, nodes int) error {
 		if shard.Leader == "" || voters < benchReplicas {
 			return fmt.Errorf("shard %d has %d voters and the leader %q", shard.ID, voters, shard.Leader)
 		}
-		if shard.ID == 0 { // the directory is on every node
-			continue
-		}
-		if len(shard.Replicas) > benchReplicas {
+		if shard.ID > 0 && len(shard.Replicas) > benchReplicas { // the directory is on every node
 			return fmt.Errorf("shard %d is moving", shard.ID)
 		}
 		leads[shard.Leader]++
@@ -141,9 +138,10 @@ func checkBalance(s *admin.Status, nodes int) error {
 	if len(leads) < nodes {
 		return fmt.Errorf("only %d nodes lead shards", len(leads))
 	}
+	share := len(s.Shards) / nodes
 	for node, count := range leads {
-		if count < (len(s.Shards)-1)/nodes {
-			return fmt.Errorf("node %s leads only %d shards", node, count)
+		if count < share || count > share+1 {
+			return fmt.Errorf("node %s leads %d shards", node, count)
 		}
 	}
 	return nil
@@ -194,15 +192,12 @@ func (c *benchCluster) restartCold(ctx context.Context) ([]int, error) {
 	return c.pids(), nil
 }
 
-// killFirst implements bench.MixConfig.Kill.
-func (c *benchCluster) killFirst() (revive func(context.Context) error) {
-	c.nodes[0].kill()
-	return func(ctx context.Context) error {
-		if err := c.nodes[0].start(ctx); err != nil {
-			return err
-		}
-		return c.awaitBalance(ctx)
+// reviveFirst starts the first node after it was killed, and waits until it leads its shards again.
+func (c *benchCluster) reviveFirst(ctx context.Context) error {
+	if err := c.nodes[0].start(ctx); err != nil {
+		return err
 	}
+	return c.awaitBalance(ctx)
 }
 
 // stop ends the nodes and removes their data, which therefore needs no graceful shutdown.

@@ -125,6 +125,9 @@ func (c *benchMixCmd) config() bench.MixConfig {
 		cfg.Users = map[string]int{"sm01": 60, "imap": 20, "today": 20}[c.Profile]
 		cfg.Compression, cfg.Loads, cfg.Probes = 1000, []float64{1}, 0.5
 		cfg.Warmup, cfg.Measure, cfg.Cooldown = time.Second, 6*time.Second, 2*time.Second
+		if c.KillNode && c.Profile != "sm01" {
+			cfg.Compression = 200 // or clients that wait to reconnect would hold all mailboxes
+		}
 	}
 	if c.Users != nil {
 		cfg.Users = *c.Users
@@ -222,7 +225,13 @@ func (c *benchMixCmd) runSelf(ctx context.Context, io stdio, cfg bench.MixConfig
 	defer func() { err = errors.Join(err, cluster.stop()) }()
 	cluster.configure(&cfg)
 	if c.KillNode {
-		cfg.Kill = cluster.killFirst
+		cfg.Kill = func() func(context.Context) error {
+			cluster.nodes[0].kill()
+			return func(ctx context.Context) error {
+				fmt.Fprintln(io.err, "\nrestarting node 1; it gets its shards back after five minutes")
+				return cluster.reviveFirst(ctx)
+			}
+		}
 		cfg.MorePIDs = nil
 	}
 	return c.measure(ctx, io, cfg)

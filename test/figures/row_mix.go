@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
+	"strings"
 	"time"
 
 	"github.com/covey-mail/covey/bench"
@@ -15,50 +15,61 @@ import (
 
 var mixRow = row{
 	name: "mix",
-	what: "user capacity (covey bench mix --capacity), relative to Postfix with Dovecot; needs root",
+	what: "user capacity (covey bench mix --production --capacity), relative to Postfix with Dovecot; needs root",
 	run:  runMix,
 }
 
-// Time compression reduces the number of mailboxes needed. It cannot be much higher, because a POP3
-// session locks its mailbox and takes a long time over a modem. So that both servers can run at the
-// same compression, the faster one gets proportionally more mailboxes.
-const mixCompression, mixUsers = 50, 6000
+// mixCompression is the time compression of the first load in a search. It reduces the number of
+// mailboxes needed. It cannot be much higher, because a POP3 session locks its mailbox and takes a
+// long time over a modem. At this value, each mailbox stands for one message per minute.
+const mixCompression = 200
 
-// mixStartLoad is the starting load of the search, as a multiple of the profile's load. It is 3,000
-// messages per minute, which is close to the capacity of all the servers tested.
-const mixStartLoad = 2
+// Each server gets enough mailboxes for its search to start near its capacity.
+const (
+	peerMixUsers    = 600
+	nodeMixUsers    = 6000
+	clusterMixUsers = 3000
+)
+
+const mixNote = "SM01-profile load, not a SPECmail result; production settings, cached passwords"
 
 // mixGoal is the target ratio of a node's capacity to that of Postfix with Dovecot.
 const mixGoal = 5
 
 func runMix(ctx context.Context, l *lab) ([]figure, error) {
-	peerResult, err := l.benchMix(ctx, "--postfix-dovecot", mixUsers)
+	peerResult, err := l.mixCapacity(ctx, "--postfix-dovecot", peerMixUsers)
 	if err != nil {
 		return nil, fmt.Errorf("postfix with dovecot: %w", err)
 	}
-	coveyResult, err := l.benchMix(ctx, "--self", mixUsers*mixGoal)
+	coveyResult, err := l.mixCapacity(ctx, "--self", nodeMixUsers)
 	if err != nil {
 		return nil, fmt.Errorf("covey: %w", err)
 	}
 	return []figure{
-		{Name: "capacity vs. Postfix with Dovecot", Value: coveyResult.Messages / peerResult.Messages, Goal: mixGoal,
-			Note: fmt.Sprintf("SM01-profile load, not a SPECmail result; Covey: %d mailboxes, time compression %.0f×; Postfix with Dovecot: a fifth as many, %.0f×", mixUsers*mixGoal, coveyResult.Faster, peerResult.Faster)},
+		{Name: "capacity vs. Postfix with Dovecot", Value: coveyResult.Messages / peerResult.Messages, Goal: mixGoal, Note: mixNote},
 		{Name: "Covey", Value: coveyResult.Messages, Note: "profile messages per minute"},
 		{Name: "Postfix with Dovecot", Value: peerResult.Messages, Note: "profile messages per minute"},
 		{Name: "the generator's share of the CPU", Value: coveyResult.Generator, Goal: 0.4, Most: true, Note: "at Covey's capacity"},
 	}, nil
 }
 
-// benchMix runs a capacity search with covey bench mix, which starts the server itself. It returns
-// the highest passing load.
-func (l *lab) benchMix(ctx context.Context, server string, users int) (*bench.MixLoad, error) {
-	args := []string{"bench", "mix", "--json", server}
-	if l.short {
-		args = append(args, "--quick")
-	} else {
-		args = append(args, "--capacity", "--users", fmt.Sprint(users), "--load", fmt.Sprint(100*mixStartLoad), "--compression", fmt.Sprint(mixCompression),
-			"--probes", "5", "--warmup", "20s", "--measure", l.loadDuration(time.Minute, 0).String(), "--cooldown", "1m")
+// mixCapacity returns the highest passing load of a server with production settings.
+func (l *lab) mixCapacity(ctx context.Context, server string, users int) (*bench.MixLoad, error) {
+	load := fmt.Sprintf("--capacity --users %d --compression %d --probes 5 --warmup 20s --measure %v --cooldown 20s",
+		users, mixCompression, l.loadDuration(time.Minute, 0))
+	res, err := l.benchMix(ctx, server+" --production", load)
+	if err != nil {
+		return nil, err
 	}
+	return capacityLoad(res, l.short)
+}
+
+// benchMix runs covey bench mix, which starts the server itself, with the given flags.
+func (l *lab) benchMix(ctx context.Context, server, load string) (*bench.MixResult, error) {
+	if l.short {
+		load = "--quick --users 20 --measure 2s --cooldown 1s"
+	}
+	args := strings.Fields("bench mix --json " + server + " " + load)
 	cmd := exec.CommandContext(ctx, l.bin, args...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it stops its servers
 	cmd.Env, cmd.Stderr = append(os.Environ(), "TMPDIR="+l.dir), os.Stderr
@@ -70,7 +81,7 @@ func (l *lab) benchMix(ctx context.Context, server string, users int) (*bench.Mi
 	if err := json.Unmarshal(out, &res); err != nil {
 		return nil, err
 	}
-	return capacityLoad(&res, l.short)
+	return &res, nil
 }
 
 // capacityLoad returns the highest passing load. A short run has only one load, which is returned
@@ -97,71 +108,56 @@ var clusterMixRow = row{
 }
 
 func runClusterMix(ctx context.Context, l *lab) ([]figure, error) {
-	var capacities []float64
-	for _, nodes := range []int{1, 3} {
-		users := l.fullOrShort(3*mixUsers/nodes, 20)
-		load, err := l.mix(ctx, users, mixStartLoad, func(sink string) (bench.MixConfig, error) {
-			c, err := l.newCluster(ctx, clusterConfig{nodes: nodes, users: users, smarthost: sink})
-			if err != nil {
-				return bench.MixConfig{}, err
-			}
-			return bench.MixConfig{SMTP: c.addrs("smtp", -1), Submission: c.addrs("submission", -1), POP3: c.addrs("pop3", -1), Auth: true}, nil
-		})
-		if err != nil {
-			return nil, fmt.Errorf("%d nodes: %w", nodes, err)
-		}
-		capacities = append(capacities, load.Messages)
+	one, err := l.mixCapacity(ctx, "--self", nodeMixUsers)
+	if err != nil {
+		return nil, fmt.Errorf("one node: %w", err)
+	}
+	three, err := l.mixCapacity(ctx, "--self --nodes 3", clusterMixUsers)
+	if err != nil {
+		return nil, fmt.Errorf("three nodes: %w", err)
 	}
 	return []figure{
-		{Name: "capacity of three nodes vs. one", Value: capacities[1] / capacities[0], Goal: 0.33, Note: fmt.Sprintf("SM01-profile load, not a SPECmail result; %d mailboxes on three nodes, three times as many on one", mixUsers)},
-		{Name: "one node", Value: capacities[0], Note: "profile messages per minute"},
-		{Name: "three nodes", Value: capacities[1], Note: "profile messages per minute"},
+		{Name: "capacity of three nodes vs. one", Value: three.Messages / one.Messages, Goal: 0.33, Note: mixNote},
+		{Name: "one node", Value: one.Messages, Note: "profile messages per minute"},
+		{Name: "three nodes", Value: three.Messages, Note: "profile messages per minute"},
 	}, nil
 }
 
-// mix searches for a server's highest passing load, beginning with the given load. The callback
-// starts the server, given the address of a sink for outbound mail. The server is stopped
-// afterwards, so that its queued mail does not slow down the next measurement.
-func (l *lab) mix(ctx context.Context, users int, first float64, start func(sink string) (bench.MixConfig, error)) (*bench.MixLoad, error) {
-	sink, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
+var clusterMixCPURow = row{
+	name: "cluster-mix-cpu",
+	what: "server CPU time per session of covey bench mix on three nodes, relative to one node",
+	run:  runClusterMixCPU,
+}
+
+// TLS and sender checks cost the same on any number of nodes, so they lower the ratio. The goal
+// therefore applies without them too.
+func runClusterMixCPU(ctx context.Context, l *lab) ([]figure, error) {
+	plain, err := l.mixCPU(ctx, "--self", "no TLS, checks or DKIM")
+	if err != nil || l.short { // cluster-mix runs the production settings
+		return plain, err
 	}
-	defer sink.Close()
-	defer l.stopSince(len(l.stops))
-	cfg, err := start(sink.Addr().String())
-	if err != nil {
-		return nil, err
-	}
-	cfg.Sink, cfg.Users, cfg.Compression, cfg.Capacity = sink, users, mixCompression, true
-	cfg.Probes = 0.05 // with the default 1%, a one-minute load has too few probes to tell 95% from 90%
-	cfg.Loads = []float64{first}
-	cfg.Warmup, cfg.Measure, cfg.Cooldown = 20*time.Second, l.loadDuration(time.Minute, 3*time.Second), time.Minute
-	if l.short {
-		cfg.Capacity, cfg.Compression, cfg.Loads, cfg.Warmup, cfg.Cooldown = false, 1000, []float64{1}, time.Second, 5*time.Second
-	}
-	cfg.Done = func(r *bench.MixResult) error {
-		last := r.Loads[len(r.Loads)-1]
-		l.logf("%.1f messages per minute: pass %v; limited by the generator %v", last.Messages, last.Pass, last.Own)
-		for _, row := range last.Rows {
-			if !row.Pass {
-				l.logf("  %s: %.1f %% of %d", row.Name, row.Percent, row.Count)
-			}
+	production, err := l.mixCPU(ctx, "--self --production", "production settings")
+	return append(plain, production...), err
+}
+
+// mixCPU compares the CPU time per session of three nodes with that of one, with cached passwords.
+func (l *lab) mixCPU(ctx context.Context, server, label string) ([]figure, error) {
+	load := fmt.Sprintf("--users 400 --compression 1200 --load 100 --warmup 2s --measure %v --cooldown 3s", l.loadDuration(20*time.Second, 0))
+	var seconds []float64
+	for _, nodes := range []string{"1", "3"} {
+		res, err := l.benchMix(ctx, server+" --nodes "+nodes, load)
+		if err != nil {
+			return nil, fmt.Errorf("--nodes %s: %w", nodes, err)
 		}
-		for addr, n := range last.Missed {
-			l.logf("  %s did not accept %d connections", addr, n)
+		step := res.Loads[0]
+		if !step.Pass && !l.short { // failed sessions are cheap
+			return nil, fmt.Errorf("--nodes %s: the load failed: %+v", nodes, step.Failures)
 		}
-		for _, f := range last.Failures {
-			l.logf("  %d × %s", f.Count, f.What)
-		}
-		return nil
+		seconds = append(seconds, step.Server.CPUMicros/1e6)
 	}
-	res, err := bench.Mix(ctx, cfg)
-	if err == nil {
-		err = errors.Join(res.Err(), ctx.Err())
-	}
-	if err != nil {
-		return nil, err
-	}
-	return capacityLoad(res, l.short)
+	return []figure{
+		{Name: label + ": three nodes vs. one", Value: seconds[1] / seconds[0], Goal: 2, Most: true},
+		{Name: label + ": one node", Value: seconds[0], Unit: "s"},
+		{Name: label + ": three nodes", Value: seconds[1], Unit: "s", Note: "summed over the nodes"},
+	}, nil
 }

@@ -126,7 +126,10 @@ func (c classes) list() []FailureClass {
 	return out
 }
 
-const connectionsHint = "the server limits connections: in Covey, raise [limits] per_address and connections"
+const (
+	connectionsHint = "the server limits connections: in Covey, raise [limits] per_address and connections"
+	unavailableHint = "the server is overloaded or partly down: check its log"
+)
 
 // needsTLS matches the replies with which servers reject a login over an unencrypted connection.
 var needsTLS = regexp.MustCompile(`(?i)^login: .*(TLS|encrypt|PRIVACYREQUIRED|plaintext|cleartext)`)
@@ -152,6 +155,9 @@ func hint(class string) string {
 		{"too many", connectionsHint},
 		{"the server closed the connection", "the server exited or dropped this client: check its log"},
 		{"the server reset the connection", "the server exited or dropped this client: check its log"},
+		{"login: 454", unavailableHint},
+		{"[SYS/TEMP]", unavailableHint},
+		{"[UNAVAILABLE]", unavailableHint},
 		{"login", "--user-pattern, --users and --password must match valid accounts"},
 		{"MAIL: 530", "the server requires authentication: use --auth"},
 		{"relay", "the server does not relay for this client: use --auth, or configure it to trust this host"},

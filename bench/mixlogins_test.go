@@ -51,6 +51,7 @@ func TestHintsForARemoteCovey(t *testing.T) {
 		{"greeting", "-ERR [SYS/TEMP] Too many connections from your address, at most 50", "per_address"},
 		{"greeting", "* BYE [UNAVAILABLE] Too many connections from your address, at most 50", "per_address"},
 		{"greeting", "421 4.7.0 mx1 Too many connections from your address, at most 50", "per_address"},
+		{"login", "454 4.7.0 Temporary authentication failure", "overloaded"},
 		{"RCPT", "450 4.7.1 Too many recipients", "outbound_recipients"},
 	} {
 		if got := hint(rejected(tt.step, tt.reply).class()); !strings.Contains(got, tt.want) {

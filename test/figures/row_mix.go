@@ -26,7 +26,7 @@ const mixCompression = 200
 
 // Each server gets enough mailboxes for its search to start near its capacity.
 const (
-	peerMixUsers    = 600
+	peerMixUsers    = 400
 	nodeMixUsers    = 6000
 	clusterMixUsers = 3000
 )

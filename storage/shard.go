@@ -473,6 +473,13 @@ func (s *shard) Messages(ctx context.Context, q Query, fn func(*Message) error) 
 	if q.UIDs != nil {
 		in.uids = normalize(q.UIDs, 1<<32-1)
 	}
+	if q.SystemFlags != nil && q.Since == 0 {
+		for f := range allSystemFlags + 1 {
+			if q.SystemFlags(f) {
+				in.flags |= 1 << f
+			}
+		}
+	}
 	in.cache = q.Summary || countUIDs(in.uids) <= maxCachedQueryRows
 	for first := true; first || len(in.uids) > 0; first = false {
 		if err := ctx.Err(); err != nil {
@@ -486,6 +493,10 @@ func (s *shard) Messages(ctx context.Context, q Query, fn func(*Message) error) 
 			}
 			if err := s.m.checkServed(mb.Account); err != nil {
 				return err
+			}
+			in.cacheFrom = firstCachedUID(mb)
+			if first && in.flags != 0 { // the scan's cost depends on the width of the ranges
+				in.uids = normalize(in.uids, mb.UIDNext-1)
 			}
 			if first && q.Since > 0 {
 				in.uids = intersect(in.uids, s.m.changedSince(mb, q.Since))

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"math/bits"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -50,6 +51,9 @@ func (in *span) query() string {
 const maxBatchSummaryBytes = 1 << 20
 
 func (d *database) messages(in *span, limit int) []Message {
+	if in.flags != 0 {
+		return d.messagesByFlags(in, limit)
+	}
 	sql := in.query()
 	list := make([]Message, 0, min(limit, countUIDs(in.uids)))
 	summaries := 0 // bytes
@@ -69,7 +73,7 @@ func (d *database) messages(in *span, limit int) []Message {
 			scanned++
 			if s := covey.ModSeq(q.intAt(1)); s > in.since {
 				m := d.scanMessage(q, in)
-				if in.cache && in.since == 0 {
+				if in.cache && in.since == 0 && uid >= in.cacheFrom {
 					d.cacheMessage(in, m)
 				}
 				list, summaries = append(list, m), summaries+len(m.Summary)
@@ -82,6 +86,51 @@ func (d *database) messages(in *span, limit int) []Message {
 		return nil
 	}
 	return list
+}
+
+// messagesByFlags is like messages, but reads only the message_uid index. One statement covers many
+// ranges, because expunges leave a mailbox with many short ones.
+func (d *database) messagesByFlags(in *span, limit int) (list []Message) {
+	if len(in.uids) == 0 {
+		return nil
+	}
+	first := int64(in.uids[0].First)
+	last := min(first+int64(limit)*scanFactor-1, int64(in.uids[len(in.uids)-1].Last))
+	wanted := int64(bits.Reverse64(uint64(in.flags))) // the shift moves a row's bit into the sign
+	q := d.query("SELECT uid, system FROM message WHERE mailbox = ?+0 AND uid BETWEEN ?+0 AND ?+0 AND (? << system) < 0 ORDER BY uid").
+		int(int64(in.mailbox)).int(first).int(last).int(wanted)
+	defer q.end()
+	for q.next() {
+		uid := covey.UID(q.intAt(0))
+		in.skipThrough(uid - 1)
+		if len(list) == limit {
+			return list
+		}
+		if in.uids[0].First == uid {
+			list = append(list, Message{UID: uid, Flags: covey.Flags{System: covey.SystemFlags(q.intAt(1))}})
+		}
+	}
+	in.skipThrough(covey.UID(last))
+	return list
+}
+
+// skipThrough removes uid and all lower UIDs from the span.
+func (in *span) skipThrough(uid covey.UID) {
+	for len(in.uids) > 0 && in.uids[0].Last <= uid {
+		in.uids = in.uids[1:]
+	}
+	if len(in.uids) > 0 {
+		in.uids[0].First = max(in.uids[0].First, uid+1)
+	}
+}
+
+// firstCachedUID limits the cache to the newest messages of a mailbox that does not fit into it.
+// Otherwise a client that reads the whole mailbox would evict every row before it is used again.
+func firstCachedUID(mb *mailbox) covey.UID {
+	if mb.Messages <= maxCachedRows {
+		return 0
+	}
+	return mb.UIDNext - maxCachedRows/2
 }
 
 // cacheMessage adds m to the cache unless it is too large.

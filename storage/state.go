@@ -198,6 +198,11 @@ type Query struct {
 	Extents  bool         // fill in Message.Extents
 	Heading  bool         // fill in Message.Heading; if requested alone, this is cheap even for a whole mailbox
 	Identity bool         // fill in Message.UIDL and Message.Origin
+
+	// SystemFlags, if not nil, says that the caller needs only the messages whose system flags
+	// satisfy it, and only their UID and Flags.System. A Reader may use that to read less, or return
+	// other messages too. It is ignored if Since is set.
+	SystemFlags func(covey.SystemFlags) bool
 }
 
 // A UIDRange is the range of UIDs from First to Last, inclusive.

@@ -233,6 +233,11 @@ type span struct {
 	extents bool
 	heading bool
 	cache   bool // cache the results, which are likely to be read again
+
+	cacheFrom covey.UID // lower UIDs are not added to the cache
+
+	// If not 0, a hint as in Query.SystemFlags: bit f is set if the combination f is needed.
+	flags uint32
 }
 
 type newBody struct {

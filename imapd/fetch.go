@@ -36,6 +36,9 @@ type fetcher struct {
 	seen bool          // this FETCH sets \Seen
 	need storage.Query // the data to read from storage
 
+	fields  *message.FieldFilter // of a headerOnly query; nil for the whole header
+	content *mailbox.Content     // reused for its buffer
+
 	start int    // offset of the current response in buf, or -1 if it is partly sent
 	sep   string // separator before the next item
 	parts []part // the opened parts of the current message
@@ -96,6 +99,9 @@ func (s *session) writeFetch(uids []storage.UIDRange, q *fetchQuery) error {
 	f := &fetcher{session: s, q: q, seen: !s.readOnly && q.setsSeen()}
 	f.need.Since = q.since
 	f.need.Summary, f.need.Extents = q.envelope || q.preview || q.needsStructure(), len(q.parts) > 0
+	if q.headerOnly() {
+		f.fields = message.NewFieldFilter(q.parts[0].body)
+	}
 	n := uint32(batchPlain)
 	if f.need.Summary || f.need.Extents {
 		n = batchLarge
@@ -103,7 +109,7 @@ func (s *session) writeFetch(uids []storage.UIDRange, q *fetchQuery) error {
 	defer s.memory.Release() // needed because NOTIFY also calls writeFetch between commands
 	for len(uids) > 0 && !s.broken {
 		f.need.UIDs, uids = storage.Take(uids, n)
-		b, err := s.readBatch(s.ctx, f.need, q.memory, s.reserve)
+		b, err := s.readBatch(s.ctx, f.need, q.memory, f.awaitMemory)
 		if err != nil {
 			return err
 		}
@@ -118,6 +124,13 @@ func (s *session) writeFetch(uids []storage.UIDRange, q *fetchQuery) error {
 		}
 	}
 	return nil
+}
+
+// awaitMemory is like reserve, but holds no read buffer while it waits.
+func (f *fetcher) awaitMemory(n int64) error {
+	f.content = nil
+	f.parts = nil
+	return f.reserve(n)
 }
 
 // uidsOnly reports whether the query requests only UIDs.
@@ -157,6 +170,9 @@ func (p *fetchPart) whole() bool {
 }
 
 func (f *fetcher) batch(msgs []*storage.Message) error {
+	if !slices.ContainsFunc(msgs, func(m *storage.Message) bool { return m.Size >= storage.ChunkSize }) {
+		f.content = nil // its buffer may be larger than what this batch has reserved
+	}
 	var marked map[covey.UID]*storage.Message
 	if f.seen {
 		marked = f.markSeen(msgs)
@@ -341,6 +357,9 @@ func (f *fetcher) objectItem(name string, kind storage.ObjectKind, n uint64) {
 // contents appends the requested parts and the items that come from the summary. If the summary is
 // truncated, the missing data is read from the message.
 func (f *fetcher) contents(m *storage.Message) error {
+	if size, ok := f.q.shortHeader(m); ok {
+		return f.header(m, size)
+	}
 	src := message.Source{Prefix: len(m.Prefix), Open: func() (io.ReaderAt, error) { return f.view.Content(f.ctx, m) }}
 	var sum *message.Summary
 	var err error
@@ -389,13 +408,22 @@ func (f *fetcher) contents(m *storage.Message) error {
 	return nil
 }
 
+// openContent opens a message. The result is valid until the next call.
+func (f *fetcher) openContent(m *storage.Message) (_ *mailbox.Content, err error) {
+	if f.content == nil {
+		f.content, err = f.view.Content(f.ctx, m)
+		return f.content, err
+	}
+	return f.content, f.content.Reset(f.ctx, m)
+}
+
 // open opens the requested parts of a message.
 func (f *fetcher) open(m *storage.Message, sum *message.Summary) error {
 	f.parts = f.parts[:0]
 	if len(f.q.parts) == 0 {
 		return nil
 	}
-	c, err := f.view.Content(f.ctx, m)
+	c, err := f.openContent(m)
 	if err != nil {
 		return err
 	}

@@ -101,7 +101,8 @@ func (q *fetchQuery) memory(m *storage.Message) (n int64) {
 	if m.Summary == nil {
 		return n
 	}
-	if !q.needsStructure() && !message.IsTruncated(m.Summary) {
+	_, short := q.shortHeader(m)
+	if short || !q.needsStructure() && !message.IsTruncated(m.Summary) {
 		return n + message.DecodeMemory(m.Summary)
 	}
 	return n + summaryMemory(m, func(sum *message.Summary) int64 {

@@ -152,14 +152,10 @@ func (s *session) sequenceNumbers(found []storage.UIDRange) []storage.UIDRange {
 
 // find returns the UIDs that match q.
 func (s *session) find(q *searchQuery) ([]storage.UIDRange, error) {
-	query, err := s.compile(&q.key)
-	if err != nil {
-		return nil, err
-	}
 	if q.options.update {
 		q.pinned = s.pinned(&q.key)
 	}
-	return s.evaluate(query, s.view.Span(1, s.view.Len()))
+	return s.findKey(&q.key)
 }
 
 // compile translates a search key into a query. Sequence sets and relative dates are resolved now.

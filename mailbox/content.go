@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
@@ -41,11 +42,18 @@ func (v *View) Content(ctx context.Context, m *storage.Message) (*Content, error
 }
 
 func (s *Service) content(ctx context.Context, shard covey.ShardID, m *storage.Message) (*Content, error) {
-	c := &Content{s: s, shard: shard, id: m.Body, prefix: m.Prefix, size: m.Size, buffered: -1}
+	c := &Content{s: s, shard: shard}
+	return c, c.Reset(ctx, m)
+}
+
+// Reset switches c to another message of the same account. It keeps the read buffer, so it is
+// cheaper than opening a new Content. After an error, c must be reset again before it is read.
+func (c *Content) Reset(ctx context.Context, m *storage.Message) error {
+	*c = Content{s: c.s, shard: c.shard, id: m.Body, prefix: m.Prefix, size: m.Size, runs: c.runs[:0], buffered: -1, buf: c.buf}
 	if m.Extents != nil {
-		return c, c.setExtents(m.Extents)
+		return c.setExtents(m.Extents)
 	}
-	return c, c.locate(ctx)
+	return c.locate(ctx)
 }
 
 // Stored returns the content and summary of a message body, without any per-recipient prefix. The
@@ -208,7 +216,7 @@ func (c *Content) readRun(p []byte, at int64) (int, error) {
 	}
 	if c.buffered != i {
 		if cap(c.buf) < int(r.extent.Length) {
-			c.buf = make([]byte, r.extent.Length)
+			c.buf = slices.Grow([]byte(nil), int(r.extent.Length)) // rounds up, so that similar sizes fit
 		}
 		c.buf, c.buffered = c.buf[:r.extent.Length], -1
 		if err := c.s.cfg.Bodies.Read(r.extent, c.buf); err != nil {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"io"
 	"math"
+	"math/bits"
 	"strings"
 	"unicode/utf8"
 	"unsafe"
@@ -69,6 +70,41 @@ func CRLFGrowth(summary []byte) (growth int64, known bool, err error) {
 	}
 	known = s.Flags&MixedEOL == 0 && s.Flags&(NoFinalEOL|BareCR) != NoFinalEOL|BareCR // a final CR may be half of a line ending
 	return growth, known, d.Err()
+}
+
+// PeekHeaderSize returns the HeaderSize of an encoded Summary without allocating. It returns false
+// if the Summary is truncated, or corrupt in the part that it reads.
+func PeekHeaderSize(summary []byte) (int64, bool) {
+	d := decoder{Reader: wire.NewReader(summary)}
+	var s Summary
+	d.counts(&s)
+	d.Uint()                  // Received
+	d.Uint()                  // FromFields
+	d.skipStrings(d.Count(1)) // DeliveredTo
+	d.skipStrings(1)          // Preview
+	texts := len(s.Header.strings())
+	present := d.Uint()
+	d.skipStrings(bits.OnesCount64(present & (1<<texts - 1)))
+	for range bits.OnesCount64(present >> texts) {
+		d.skipStrings(3 * d.Count(3)) // addresses
+	}
+	mask := d.Uint()
+	for _, isString := range []bool{mask&mediaIsString != 0, mask&encodingIsString != 0} {
+		if isString {
+			d.skipStrings(1)
+		} else {
+			d.Uint()
+		}
+	}
+	d.size(0) // HeaderOffset
+	size := d.size(s.Size)
+	return size, d.Err() == nil && s.Flags&Truncated == 0
+}
+
+func (d *decoder) skipStrings(n int) {
+	for range n {
+		d.Bytes()
+	}
 }
 
 // head decodes everything but the parts.

@@ -1,5 +1,7 @@
 package message
 
+import "github.com/covey-mail/covey/internal/wire"
+
 // Memory estimates, for callers that reserve memory to process a message.
 
 const (
@@ -64,6 +66,8 @@ func (p *Part) visit(fn func(*Part)) {
 
 // IsTruncated reports whether an encoded Summary has the Truncated flag, without decoding it all.
 func IsTruncated(encoded []byte) bool {
-	head, err := borrowHead(encoded)
-	return err == nil && head.Flags&Truncated != 0
+	d := decoder{Reader: wire.NewReader(encoded)}
+	var s Summary
+	d.counts(&s)
+	return d.Err() == nil && s.Flags&Truncated != 0
 }

@@ -262,9 +262,13 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Add([]byte{version, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
+		size, ok := PeekHeaderSize(b)
 		s, err := Decode(b)
 		if err != nil {
 			return
+		}
+		if size != s.HeaderSize() || ok != (s.Flags&Truncated == 0) {
+			t.Fatalf("PeekHeaderSize = %d, %v; the header has %d bytes and the flags are %v", size, ok, s.HeaderSize(), s.Flags)
 		}
 		checkTree(t, s)
 		checkCode(t, s)

@@ -34,11 +34,12 @@ func (s *Summary) Section(r io.ReaderAt, prefix int, item *imap.FetchItemBodySec
 // plainSection is like Section, but treats transfer-encoded nested messages as text.
 func (s *Summary) plainSection(r io.ReaderAt, prefix int, item *imap.FetchItemBodySection) (io.Reader, int64, error) {
 	w := s.section(int64(prefix), item)
-	if item.Specifier == imap.PartSpecifierHeader && len(item.HeaderFields)+len(item.HeaderFieldsNot) > 0 {
-		b, err := filterHeader(r, w, item)
+	if fields := NewFieldFilter(item); fields != nil {
+		b, err := readHeader(r, w)
 		if err != nil {
 			return nil, 0, err
 		}
+		b = fields.Apply(b)
 		p := cutPartial(span{0, int64(len(b))}, item.Partial)
 		return bytes.NewReader(b[p.start:p.end]), p.end - p.start, nil
 	}
@@ -154,45 +155,6 @@ func (e *exactReader) Read(p []byte) (int, error) {
 		err = io.ErrUnexpectedEOF
 	}
 	return n, err
-}
-
-// filterHeader reads the header in w and keeps the fields that item selects, plus the final empty
-// line.
-func filterHeader(r io.ReaderAt, w span, item *imap.FetchItemBodySection) ([]byte, error) {
-	b, err := readHeader(r, w)
-	if err != nil {
-		return nil, err
-	}
-	list, want := item.HeaderFields, true
-	if len(list) == 0 {
-		list, want = item.HeaderFieldsNot, false
-	}
-	names := make(map[string]bool, len(list))
-	for _, n := range list {
-		names[strings.ToLower(n)] = true
-	}
-	out := b[:0]
-	keep := false
-	var low []byte
-	for line := range bytes.Lines(b) {
-		text, _ := cutEOL(line)
-		switch {
-		case len(text) == 0:
-			keep = true
-		case text[0] == ' ' || text[0] == '\t':
-		default:
-			name, _, ok := splitField(text)
-			low = append(low[:0], name...)
-			for i, c := range low {
-				low[i] = lowerASCII(c)
-			}
-			keep = ok && names[string(low)] == want
-		}
-		if keep {
-			out = append(out, line...)
-		}
-	}
-	return out, nil
 }
 
 // readHeader reads up to maxRead bytes of the header in w.

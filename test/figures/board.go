@@ -153,6 +153,24 @@ func (b *scoreboard) rates(c contest) [2]float64 {
 	return [2]float64{b.median(c.name, c.peer, rate), b.median(c.name, "covey", rate)}
 }
 
+// lowestRatio returns the lowest ratio of Covey's rate to the peer's in the same round, or 0 if the
+// contest was skipped. It is the figure to publish, because a rerun is likely to reach it.
+func (b *scoreboard) lowestRatio(c contest) float64 {
+	peer := make(map[int]float64) // by round
+	for _, e := range b.entries {
+		if e.Contest == c.name && e.Server == c.peer {
+			peer[e.Round] = e.Result.Rate
+		}
+	}
+	var ratios []float64
+	for _, e := range b.entries {
+		if e.Contest == c.name && e.Server == "covey" && peer[e.Round] > 0 {
+			ratios = append(ratios, e.Result.Rate/peer[e.Round])
+		}
+	}
+	return percentile(ratios, 0)
+}
+
 // print writes the results table to w, and the raw results to the -json file if one was given.
 func (b *scoreboard) print(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', tabwriter.AlignRight)
@@ -169,11 +187,12 @@ func (b *scoreboard) print(w io.Writer) error {
 		peerOut, coveyOut := row(func(r *bench.Result) float64 { return r.Server.Written })
 		peerP99, coveyP99 := row(func(r *bench.Result) float64 { return r.Latency.P99 })
 		fmt.Fprintf(t, "%s\t%s\t%.0f\t%.0f\t%.2f\t%g\t%.0f\t%.0f\t%.0f\t%.0f\t%.1f\t%.1f\t\n",
-			c.title, c.peer, rate[0], rate[1], rate[1]/rate[0], c.goal, peerCPU, coveyCPU, peerOut, coveyOut, peerP99, coveyP99)
+			c.title, c.peer, rate[0], rate[1], b.lowestRatio(c), c.goal, peerCPU, coveyCPU, peerOut, coveyOut, peerP99, coveyP99)
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	fmt.Fprintln(w, "each ratio is that of the lowest round; the other columns are medians")
 	b.notes(w)
 	if b.json == "" {
 		return nil

@@ -26,9 +26,11 @@ const (
 
 // A pair is the two bars of one contest. The longer bar has the full width.
 type pair struct {
-	Name, Ratio string
-	Y           int
-	Bars        []bar
+	Name   string
+	Ratio  string // of the medians
+	Lowest string // ratio in the lowest round
+	Y      int
+	Bars   []bar
 }
 
 type bar struct {
@@ -82,7 +84,8 @@ func (b *scoreboard) draw(w io.Writer) error {
 		}
 		p := pair{
 			Name: c.title, Y: chartTop + chartStep*len(pairs),
-			Ratio: fmt.Sprintf("%s × %s", number(rate[1]/rate[0]), c.peer),
+			Ratio:  fmt.Sprintf("%s × %s", number(rate[1]/rate[0]), c.peer),
+			Lowest: number(b.lowestRatio(c)),
 		}
 		for i, server := range []string{c.peer, "Covey"} {
 			width := int(chartBars*rate[i]/max(rate[0], rate[1]) + 0.5)

@@ -34,7 +34,7 @@ func TestChart(t *testing.T) {
 	for _, want := range []string{
 		`class="peer" x="120" y="86" width="440"`, `class="covey" x="120" y="108" width="220"`, // half as much
 		`class="peer" x="120" y="160" width="44"`, `class="covey" x="120" y="182" width="440"`, // ten times
-		">0.50 × smtp-sink<", ">10.0 × dovecot<", ">100/s<", "medians of 3 rounds", "prefers-color-scheme: dark",
+		">lowest 0.45 ×<", ">0.50 × smtp-sink<", ">10.0 × dovecot<", ">100/s<", "medians of 3 rounds", "prefers-color-scheme: dark",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in the chart", want)

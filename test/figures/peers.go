@@ -31,8 +31,8 @@ func (o options) forPeers() (options, error) {
 
 // peers compares one Covey node with Postfix's smtp-sink, which discards mail, and with Dovecot,
 // which stores it in Maildirs. In each round, all servers get the same load in turn. The output has
-// medians, ratios, and the CPU time and bytes written per message. If a server is not available,
-// the output says so and that server's contests are skipped.
+// median rates, the lowest ratio, and the CPU time and bytes written per message. If a server is
+// not available, the output says so and that server's contests are skipped.
 func peers(ctx context.Context, o options, w io.Writer) (err error) {
 	if o, err = o.forPeers(); err != nil {
 		return err

@@ -30,6 +30,17 @@ func TestMedians(t *testing.T) {
 	}
 }
 
+func TestTableHasLowestRatio(t *testing.T) {
+	b := filled(map[string][]float64{"covey": {100, 120, 90}, "smtp-sink": {200, 400, 100}})
+	var out strings.Builder
+	if err := b.print(&out); err != nil {
+		t.Fatal(err)
+	}
+	if want := "200      100   0.30"; !strings.Contains(out.String(), want) {
+		t.Errorf("the table lacks %q:\n%s", want, out.String())
+	}
+}
+
 func TestTable(t *testing.T) {
 	b := filled(map[string][]float64{"covey": {100}, "smtp-sink": {200}})
 	b.entries[0].Result.Limited = "of this and that"

@@ -70,8 +70,8 @@ func runInbound(ctx context.Context, l *lab) ([]figure, error) {
 			rates[i] = append(rates[i], rate)
 		}
 	}
-	if out, err := checked.node.Covey(ctx, "", "trace", "--limit", "5"); err != nil || !strings.Contains(out, "spf=pass dkim=pass dmarc=pass") {
-		return nil, errors.Join(err, fmt.Errorf("the messages did not pass the checks:\n%s", out))
+	if err := checked.checkAuthenticated(ctx); err != nil {
+		return nil, err
 	}
 	// The other stack runs last, because it keeps working on its queue after the load has ended.
 	stack, err := l.startScanningStack(ctx, accounts, resolver, load.messages[0])
@@ -89,6 +89,15 @@ func runInbound(ctx context.Context, l *lab) ([]figure, error) {
 		{Name: "checked", Value: median(rates[0]), Unit: "/s", Note: listValues(rates[0])},
 		{Name: "trusted", Value: median(rates[1]), Unit: "/s", Note: listValues(rates[1])},
 	}, nil
+}
+
+// checkAuthenticated verifies that the node's latest mail passed the sender checks.
+func (s *server) checkAuthenticated(ctx context.Context) error {
+	out, err := s.node.Covey(ctx, "", "trace", "--limit", "5")
+	if err == nil && !strings.Contains(out, "spf=pass dkim=pass dmarc=pass") {
+		err = fmt.Errorf("the messages did not pass the checks:\n%s", out)
+	}
+	return err
 }
 
 // startScanningStack starts Postfix with rspamd as its milter and Dovecot as its mail store, and

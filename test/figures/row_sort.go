@@ -109,14 +109,16 @@ type rawClient struct {
 	in   *bufio.Reader
 }
 
-func dialRaw(s *server) (*rawClient, error) {
+func dialRaw(s *server) (*rawClient, error) { return dialRawAs(s, thirdparty.Accounts("user", 1)[0]) }
+
+func dialRawAs(s *server, a thirdparty.Account) (*rawClient, error) {
 	conn, err := net.Dial("tcp", s.Addr["imap"])
 	if err != nil {
 		return nil, err
 	}
 	c := &rawClient{conn, bufio.NewReaderSize(conn, 64<<10)}
 	if _, err = c.in.ReadString('\n'); err == nil {
-		_, err = c.do("LOGIN user00000@" + thirdparty.Domain + " user00000")
+		_, err = c.do("LOGIN " + a.Address + " " + password(a))
 	}
 	if err != nil {
 		_ = conn.Close()

@@ -27,15 +27,16 @@ func rows() []row {
 	return []row{
 		largeRow, writtenRow, lifetimeRow, attachmentSpaceRow, compressFetchRow, idleRow, pagesRow, listRow, latencyRow, deliverRow,
 		startRow, // must precede storeRow, which adds mail to the filledStore that they share
-		accountsRow, accountListRow, peopleRow, everyoneRow, unitsRow, storeRow, mailboxRow, sortRow, searchRow, resyncRow, dayRow, neighborRow, moveRow, bulkRow, outboundRow, deadRow, backlogRow, mixRow, locateRow, sqlLogonRow, ldapLogonRow,
+		accountsRow, accountListRow, peopleRow, everyoneRow, unitsRow, storeRow, mailboxRow, sortRow, searchRow, resyncRow, syncRow, dayRow, neighborRow, moveRow, bulkRow, outboundRow, deadRow, backlogRow, mixRow, locateRow, sqlLogonRow, ldapLogonRow,
 		backupRow, incrementalRow, inboundRow, sieveRow,
+		pollingRow, keepAliveRow,
 	}
 }
 
 // clusterRows returns the multi-node rows.
 func clusterRows() []row {
 	return []row{
-		killRow, consoleRow, restartRow, rateRow, remoteRow, overheadRow, outboundKillRow, clusterMixRow, mtaRow, overloadRow,
+		killRow, consoleRow, restartRow, rateRow, remoteRow, overheadRow, outboundKillRow, clusterMixRow, clusterMixCPURow, mtaRow, overloadRow,
 		relayRow, loginsRow, loginCostRow,
 		pairRateRow, pairFreezeRow, pairSwitchRow, takeoverRow, distantStandbyRow, distantLargeRow,
 	}

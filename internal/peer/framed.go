@@ -16,7 +16,7 @@ const (
 	blockHeader = 2
 	// maxBlock makes a block with its header fill one TLS record.
 	maxBlock = 16<<10 - blockHeader
-	// endTimeout limits sending an end marker, and waiting for the other side's.
+	// endTimeout limits sending an end marker.
 	endTimeout = 5 * time.Second
 )
 

@@ -102,8 +102,13 @@ func (n *Net) serveFramed(c *conn, h hello) bool {
 	if !f.sentEnd {
 		return false
 	}
-	// Input that the handler did not read still belongs to its stream.
-	_ = c.SetReadDeadline(time.Now().Add(endTimeout))
+	// Input that the handler did not read still belongs to its stream. The marker may be late, because
+	// the dialer first passes the remaining output to a client that may be slow.
+	timeout := idleTimeout
+	if n.stopping.Load() {
+		timeout = endTimeout
+	}
+	_ = c.SetReadDeadline(time.Now().Add(timeout))
 	_, err := io.Copy(io.Discard, &f.in)
 	return err == nil && !n.stopping.Load()
 }

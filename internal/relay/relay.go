@@ -110,7 +110,7 @@ type Router interface {
 // maxReason limits the text of a rejection.
 const maxReason = 512
 
-// responseTimeout is the timeout for reading or writing the response.
+// responseTimeout is the timeout for writing the response, and the default for reading it.
 const responseTimeout = 10 * time.Second
 
 // Accept tells the front end that the session has started.
@@ -157,7 +157,11 @@ func Open(ctx context.Context, l Login, dial func(header []byte) (net.Conn, erro
 // Await reads the leader node's response. On failure it closes c. The error has the Kind of the
 // rejection, or is covey.Unavailable if there was no response.
 func Await(ctx context.Context, c net.Conn) error {
+	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 	err := await(ctx, c)
+	if !stop() {
+		err = covey.Errorf(covey.Unavailable, "the leader node did not respond: %w", ctx.Err())
+	}
 	if err != nil {
 		_ = c.Close()
 	}
@@ -165,9 +169,10 @@ func Await(ctx context.Context, c net.Conn) error {
 }
 
 func await(ctx context.Context, c net.Conn) error {
-	deadline := time.Now().Add(responseTimeout)
-	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
-		deadline = d
+	// Opening a large POP3 maildrop takes long, and a second attempt would only find it locked.
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		deadline = time.Now().Add(responseTimeout)
 	}
 	if err := c.SetReadDeadline(deadline); err != nil {
 		return covey.Errorf(covey.Unavailable, "leader node: %w", err)
@@ -187,6 +192,7 @@ func await(ctx context.Context, c net.Conn) error {
 	if _, err := io.ReadFull(c, text); err != nil {
 		return covey.Errorf(covey.Unavailable, "the leader node did not respond: %w", err)
 	}
+	_, _ = c.Read(head[:1]) // Reject ends the stream, and reading its end lets the connection be reused
 	return covey.Errorf(covey.Kind(head[0]-1), "%s", text)
 }
 

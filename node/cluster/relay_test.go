@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -83,8 +84,12 @@ func TestRelayedLoginIsRetriedWithoutRepeatingCommands(t *testing.T) {
 func TestRejectedLoginEnds(t *testing.T) {
 	for kind, want := range map[covey.Kind]int32{covey.InUse: 1, covey.Unavailable: sessionAttempts} {
 		var attempts atomic.Int32
+		var connections sync.Map
 		l := withRemoteLeader(t, func(_ relay.Login, c net.Conn) {
-			attempts.Add(1)
+			_, reused := connections.LoadOrStore(c.RemoteAddr().String(), true)
+			if attempts.Add(1) > 1 && !reused {
+				t.Error("a rejection cost a new connection")
+			}
 			relay.Reject(c, covey.Errorf(kind, "no"))
 		})
 		c, err := l.Homes().Home(t.Context(), "test", relay.Login{Shard: remoteShard})

@@ -59,7 +59,7 @@ func fetch(ctx context.Context, o options, name string) error {
 		return err
 	}
 	_, _, _ = thirdparty.FindSMTPSink(ctx, o.prefix) // a row that needs Postfix reports the error
-	if name == "all" || name == inboundRow.name {
+	if name == "all" || name == inboundRow.name || name == mixRow.name {
 		_, _ = thirdparty.Prefix(ctx, "rspamd", o.prefix) // the row reports the error
 	}
 	return b.remove()

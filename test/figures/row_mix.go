@@ -143,7 +143,7 @@ func runClusterMixCPU(ctx context.Context, l *lab) ([]figure, error) {
 // mixCPU compares the CPU time per session of three nodes with that of one, with cached passwords.
 func (l *lab) mixCPU(ctx context.Context, server, label string) ([]figure, error) {
 	load := fmt.Sprintf("--users 400 --compression 1200 --load 100 --warmup 2s --measure %v --cooldown 3s", l.loadDuration(20*time.Second, 0))
-	var seconds []float64
+	var millis []float64
 	for _, nodes := range []string{"1", "3"} {
 		res, err := l.benchMix(ctx, server+" --nodes "+nodes, load)
 		if err != nil {
@@ -153,11 +153,11 @@ func (l *lab) mixCPU(ctx context.Context, server, label string) ([]figure, error
 		if !step.Pass && !l.short { // failed sessions are cheap
 			return nil, fmt.Errorf("--nodes %s: the load failed: %+v", nodes, step.Failures)
 		}
-		seconds = append(seconds, step.Server.CPUMicros/1e6)
+		millis = append(millis, step.Server.CPUMicros/1000)
 	}
 	return []figure{
-		{Name: label + ": three nodes vs. one", Value: seconds[1] / seconds[0], Goal: 2, Most: true},
-		{Name: label + ": one node", Value: seconds[0], Unit: "s"},
-		{Name: label + ": three nodes", Value: seconds[1], Unit: "s", Note: "summed over the nodes"},
+		{Name: label + ": three nodes vs. one", Value: millis[1] / millis[0], Goal: 2, Most: true},
+		{Name: label + ": one node", Value: millis[0], Note: "ms per session"},
+		{Name: label + ": three nodes", Value: millis[1], Note: "ms per session, summed over the nodes"},
 	}, nil
 }

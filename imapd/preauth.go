@@ -68,7 +68,7 @@ type preauth struct {
 
 func newPreauth(s *Server, conn net.Conn) *preauth {
 	f := &preauth{s: s, raw: conn, conn: conn, id: fmt.Sprintf("%011x", rand.Uint64()>>20)}
-	f.ctx, f.cancel = context.WithTimeout(serve.WithClient(context.Background(), conn), s.cfg.LoginTime)
+	f.ctx, f.cancel = context.WithTimeout(context.Background(), s.cfg.LoginTime)
 	_, f.tls = conn.(*tls.Conn)
 	f.resetScanner()
 	return f

@@ -179,11 +179,7 @@ func (s *Service) RemoveSecondFactor(ctx context.Context, a directory.Account) e
 func (s *Service) Confirm(ctx context.Context, c Conn, a directory.Account, pass string) error {
 	n := s.parseName(a.Address.String())
 	_, err := s.runAttempt(ctx, c, n, pass, func() (directory.Account, string, error) {
-		user, err := s.find(ctx, n)
-		if err != nil {
-			return directory.Account{}, "", err
-		}
-		return s.verifyMain(ctx, n, user, pass)
+		return s.verifyMainByName(ctx, n, pass)
 	})
 	return err
 }

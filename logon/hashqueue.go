@@ -6,51 +6,45 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
-	"github.com/covey-mail/covey/internal/serve"
 )
 
-const (
-	// queueTimeout limits the wait of a login whose context has no earlier deadline.
-	queueTimeout = 3 * time.Minute
+var (
+	// errAbandoned is the error for a login whose context ended before its turn. See finishAbandoned.
+	errAbandoned = covey.Errorf(covey.Unavailable, "the client disconnected or timed out while waiting for its password check")
 
-	// hangUpGrace is how long a client may wait after closing its side of the connection. A script
-	// may do that after its last command, and still expect the replies.
-	hangUpGrace = 5 * time.Second
+	errClosed = covey.Errorf(covey.Unavailable, "the server is shutting down")
 )
-
-// errAbandoned is the error for a login that left the queue before its turn. It counts as a guess,
-// because the client has learned that its password is not the cached one.
-var errAbandoned = covey.Errorf(covey.Unavailable, "the client disconnected or timed out while waiting for its password check")
 
 // A hashQueue runs the hashing for logins in order of arrival, and leaves one processor to other
-// work. The connection limits bound its length. Imports and password changes bypass it, and take
-// turns in the Hasher with the few logins that it admits.
+// work. The connection limits and maxAbandoned bound its length. Imports and password changes bypass
+// it, and take turns in the Hasher with the few logins that it admits.
 type hashQueue struct {
 	slots     chan struct{}
 	singleCPU bool
-	hungUp    func(context.Context) bool
+	ctx       context.Context // canceled by close
+	close     context.CancelFunc
 }
 
 func newHashQueue(processors int) *hashQueue {
-	return &hashQueue{slots: make(chan struct{}, max(1, processors-1)), singleCPU: processors == 1, hungUp: serve.HungUp}
+	ctx, cancel := context.WithCancel(context.Background())
+	return &hashQueue{slots: make(chan struct{}, max(1, processors-1)), singleCPU: processors == 1, ctx: ctx, close: cancel}
 }
 
-// run waits for a turn and calls hash, or returns errAbandoned.
+func (q *hashQueue) closed() bool { return q.ctx.Err() != nil }
+
+// run waits for a turn and calls hash, or returns errAbandoned or errClosed.
 func (q *hashQueue) run(ctx context.Context, hash func() error) error {
 	arrived := time.Now()
 	select {
 	case q.slots <- struct{}{}:
 	case <-ctx.Done():
 		return errAbandoned
-	case <-time.After(queueTimeout):
-		return errAbandoned
+	case <-q.ctx.Done():
+		return errClosed
 	}
 	defer func() { <-q.slots }()
 	began := time.Now()
 	waited := began.Sub(arrived)
-	if waited >= hangUpGrace && q.hungUp(ctx) {
-		return errAbandoned
-	}
 	err := hash()
 	if err != nil && ctx.Err() != nil {
 		return errAbandoned

@@ -74,7 +74,7 @@ func (s *Service) setPrevious(ctx context.Context, c directory.Credentials, p pr
 
 // acceptOther handles a password that the server has accepted, but that is not the last one. Unless it is
 // the previous one, it becomes the last one, and acceptOther returns errPasswordStored.
-func (s *Service) acceptOther(ctx context.Context, user userRecord, pass string) (directory.Account, error) {
+func (s *Service) acceptOther(ctx context.Context, user userRecord, pass string, expires time.Time) (directory.Account, error) {
 	isPrevious, err := s.matchesHash(ctx, user, s.previousHash(user.Credentials), pass)
 	if err != nil {
 		return directory.Account{}, err
@@ -89,7 +89,7 @@ func (s *Service) acceptOther(ctx context.Context, user userRecord, pass string)
 			return directory.Account{}, err
 		}
 	}
-	return directory.Account{}, s.storeLastPassword(ctx, user, pass)
+	return directory.Account{}, s.storeLastPassword(ctx, user, pass, expires)
 }
 
 // rejectOther ends the overlap early if the password that the server has rejected is the previous one.

@@ -21,30 +21,28 @@ const remoteCacheTTL = time.Minute
 var errUnconfirmed = covey.Errorf(covey.Unavailable, "the LDAP server is unavailable, and the password is not the last one that worked")
 
 // verifyRemote is verifyMain for an account whose password is verified by an LDAP server.
-func (s *Service) verifyRemote(ctx context.Context, n loginName, user userRecord, pass string) (directory.Account, string, error) {
-	const maxAttempts = 4
-	for attempt := 1; ; attempt++ {
-		if reason := user.loginBlocker(); reason != "" {
-			return directory.Account{}, reason, nil
-		}
-		if s.verified.has(s.acceptedKey(user, user.LastPassword(), pass), s.cfg.Now()) {
-			s.metrics.cached.Inc()
-			return user.Account, "", nil
-		}
-		a, reason, err := s.checkRemote(ctx, user, pass)
-		switch {
-		case !errors.Is(err, covey.Conflict):
-			return a, reason, err
-		case attempt == maxAttempts:
-			return directory.Account{}, "", covey.Errorf(covey.Unavailable, "the credentials of %s keep changing", user.Address)
-		}
-		if user, err = s.find(ctx, loginName{addr: user.Address}); err != nil {
-			return directory.Account{}, "", err
-		}
-		if user.exists && !password.IsRemote(user.Hash) {
-			return s.verifyMain(ctx, n, user, pass)
-		}
+func (s *Service) verifyRemote(ctx context.Context, user userRecord, pass string) (directory.Account, string, error) {
+	if reason := user.loginBlocker(); reason != "" {
+		return directory.Account{}, reason, nil
 	}
+	if s.verified.has(s.acceptedKey(user, user.LastPassword(), pass), s.cfg.Now()) {
+		s.metrics.cached.Inc()
+		return user.Account, "", nil
+	}
+	expires := s.cfg.Now().Add(remoteCacheTTL)
+	verdict := s.dir.CheckPassword(ctx, user.Credentials, pass)
+	a, reason, err := s.applyVerdict(ctx, user, pass, verdict, expires)
+	if errors.Is(err, errAbandoned) && errors.Is(verdict, covey.Denied) {
+		return a, "wrong password", nil // another bind would count twice toward the server's lockout
+	}
+	if err != nil || reason != "" || s.cfg.Now().Before(expires) {
+		return a, reason, err
+	}
+	// The verdict expired in the hash queue. Starting over could mean waiting there again.
+	if s.dir.CheckPassword(ctx, user.Credentials, pass) != nil {
+		return directory.Account{}, "", errStale
+	}
+	return a, "", nil
 }
 
 // acceptedKey returns the cache key for a password that the server has accepted. It includes the
@@ -53,14 +51,13 @@ func (s *Service) acceptedKey(user userRecord, last, pass string) cacheKey {
 	return s.verified.key(user.ID, user.Hash+last, pass)
 }
 
-// errPasswordStored makes verifyRemote look the account up again. Storing a password may end the
+// errPasswordStored makes withCurrentUser look the account up again. Storing a password may end the
 // account's sessions, and the new session must begin after that.
 var errPasswordStored = covey.Errorf(covey.Conflict, "the last password has been replaced")
 
-// checkRemote asks the server about a password and updates the account's last password. It returns
-// the reason for a rejection, or Conflict if the caller must look the account up again and retry.
-func (s *Service) checkRemote(ctx context.Context, user userRecord, pass string) (a directory.Account, reason string, err error) {
-	verdict := s.dir.CheckPassword(ctx, user.Credentials, pass)
+// applyVerdict updates the account's last password after a bind, whose result may be cached until
+// expires. It returns the reason for a rejection, or Conflict if the account must be looked up again.
+func (s *Service) applyVerdict(ctx context.Context, user userRecord, pass string, verdict error, expires time.Time) (a directory.Account, reason string, err error) {
 	if errors.Is(verdict, covey.Conflict) || errors.Is(verdict, directory.ErrUndecided) {
 		return a, "", verdict
 	}
@@ -72,10 +69,10 @@ func (s *Service) checkRemote(ctx context.Context, user userRecord, pass string)
 		if err := s.expirePrevious(ctx, user); err != nil {
 			return a, "", err
 		}
-		s.verified.addUntil(s.acceptedKey(user, user.LastPassword(), pass), s.cfg.Now().Add(remoteCacheTTL))
+		s.verified.addUntil(s.acceptedKey(user, user.LastPassword(), pass), expires)
 		return user.Account, "", nil
 	case verdict == nil:
-		a, err = s.acceptOther(ctx, user, pass)
+		a, err = s.acceptOther(ctx, user, pass, expires)
 		return a, "", err
 	case errors.Is(verdict, covey.Denied) && isLast:
 		return a, "wrong password", s.dir.SetLastPassword(ctx, user.Credentials, "")
@@ -113,7 +110,7 @@ func (s *Service) matchesHash(ctx context.Context, user userRecord, hash, pass s
 
 // storeLastPassword replicates a hash of a password that the server has just accepted. It returns
 // errPasswordStored on success.
-func (s *Service) storeLastPassword(ctx context.Context, user userRecord, pass string) error {
+func (s *Service) storeLastPassword(ctx context.Context, user userRecord, pass string, expires time.Time) error {
 	var hash string
 	err := s.hashing.run(ctx, func() (err error) {
 		hash, err = s.dir.Hasher().Hash(ctx, pass)
@@ -126,6 +123,6 @@ func (s *Service) storeLastPassword(ctx context.Context, user userRecord, pass s
 		return err
 	}
 	s.verified.add(s.verified.key(user.ID, hash, pass), s.cfg.Now())
-	s.verified.addUntil(s.acceptedKey(user, hash, pass), s.cfg.Now().Add(remoteCacheTTL))
+	s.verified.addUntil(s.acceptedKey(user, hash, pass), expires)
 	return errPasswordStored
 }

@@ -145,6 +145,7 @@ type Service struct {
 	limiter     *rateLimiter
 	verified    *passwordCache
 	hashing     *hashQueue
+	abandoned   abandonedLogins
 	checks      flight.Group[checkKey, bool]
 	enabled     accountCache
 	revocations *revocations
@@ -170,6 +171,7 @@ func New(cfg Config) (*Service, error) {
 		limiter:     newRateLimiter(cfg.PerAddr, cfg.PerDay, cfg.Entries),
 		verified:    newPasswordCache(cfg.CachedPasswords),
 		hashing:     newHashQueue(runtime.GOMAXPROCS(0)),
+		abandoned:   abandonedLogins{pending: make(map[abandonedKey]bool)},
 		revocations: newRevocations(cfg.Entries),
 		sessions:    newSessions(),
 		metrics:     newMetrics(),
@@ -193,12 +195,14 @@ func New(cfg Config) (*Service, error) {
 // Metrics returns the Service's metrics for the caller to register.
 func (s *Service) Metrics() *Metrics { return s.metrics }
 
-// Password verifies a user name and password. It does not retain the password. The name is a
-// case-insensitive address, or just the local part if the cluster has one domain.
+// Password verifies a user name and password. It does not retain the password after the check.
+// The name is a case-insensitive address, or just the local part if the cluster has one domain.
 //
 // It returns Denied if the login is rejected for any reason, and Unavailable if this node cannot
 // verify it now. It returns Limit after too many failures, and the caller should then close the
 // connection. After a failure, Password returns only when the delay has passed or ctx is done.
+//
+// If ctx ends while the password waits for its check, the check is finished in the background. See Close.
 func (s *Service) Password(ctx context.Context, c Conn, user, pass string) (directory.Account, error) {
 	return s.password(ctx, c, s.parseLogin(ctx, c, user), pass)
 }
@@ -309,8 +313,7 @@ func (s *Service) runAttempt(ctx context.Context, c Conn, n loginName, pass stri
 		s.delayFailure(ctx, start, failures)
 		return directory.Account{}, err
 	case errors.Is(err, errAbandoned):
-		s.countGuess(t, pass)
-		s.metrics.attempts.WithLabelValues(c.Protocol, "unavailable").Inc()
+		s.finishAbandoned(ctx, c, n, pass, t)
 		return directory.Account{}, err
 	case err != nil:
 		s.limiter.cancel(t)
@@ -394,10 +397,12 @@ func (s *Service) delayFailure(ctx context.Context, start time.Time, failures in
 
 // verifyPassword looks up the account and checks a password against its app and main passwords.
 func (s *Service) verifyPassword(ctx context.Context, c Conn, n loginName, pass string) (directory.Account, string, error) {
-	user, err := s.find(ctx, n)
-	if err != nil {
-		return directory.Account{}, "", err
-	}
+	return s.withCurrentUser(ctx, n, func(user userRecord) (directory.Account, string, error) {
+		return s.verifyUser(ctx, c, n, user, pass)
+	})
+}
+
+func (s *Service) verifyUser(ctx context.Context, c Conn, n loginName, user userRecord, pass string) (directory.Account, string, error) {
 	if p, ok := user.matchAppPassword(pass); ok && user.loginBlocker() == "" {
 		return user.loginWithAppPassword(p, c)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/password"
 )
@@ -18,15 +19,53 @@ const (
 	verifierRetryInterval = 10 * time.Minute
 )
 
-// verifyMain checks a password against the account's main password. It takes the same time whether
-// or not the user exists.
-func (s *Service) verifyMain(ctx context.Context, n loginName, user userRecord, pass string) (directory.Account, string, error) {
+// errStale means that a login was verified against data that changed while it waited.
+var errStale = covey.Errorf(covey.Conflict, "the account changed during the login")
+
+// withCurrentUser looks a user up and calls verify, and repeats both if that returns Conflict.
+func (s *Service) withCurrentUser(ctx context.Context, n loginName, verify func(userRecord) (directory.Account, string, error)) (directory.Account, string, error) {
+	const maxAttempts = 5
+	for range maxAttempts {
+		user, err := s.find(ctx, n)
+		if err != nil {
+			return directory.Account{}, "", err
+		}
+		a, reason, err := verify(user)
+		if !errors.Is(err, covey.Conflict) {
+			return a, reason, err
+		}
+	}
+	return directory.Account{}, "", covey.Errorf(covey.Unavailable, "the credentials of %s keep changing", n.addr)
+}
+
+func (s *Service) verifyMainByName(ctx context.Context, n loginName, pass string) (directory.Account, string, error) {
+	return s.withCurrentUser(ctx, n, func(user userRecord) (directory.Account, string, error) {
+		return s.verifyMain(ctx, n, user, pass)
+	})
+}
+
+// verifyMain checks a password against the account's main password. It returns Conflict if the caller
+// must look the account up again and retry.
+func (s *Service) verifyMain(ctx context.Context, n loginName, user userRecord, pass string) (a directory.Account, reason string, err error) {
+	if s.hashing.closed() { // even for a cached password, because wrong ones can no longer be counted
+		return a, "", errClosed
+	}
 	if err := password.Acceptable(pass); err != nil {
-		return directory.Account{}, err.Error(), nil
+		return a, err.Error(), nil
 	}
 	if password.IsRemote(user.Hash) {
-		return s.verifyRemote(ctx, n, user, pass)
+		a, reason, err = s.verifyRemote(ctx, user, pass)
+	} else {
+		a, reason, err = s.verifyLocal(ctx, n, user, pass)
 	}
+	if err == nil && reason == "" && s.revocations.revoked(a) {
+		return directory.Account{}, "", errStale
+	}
+	return a, reason, err
+}
+
+// verifyLocal is verifyMain for a stored hash. It takes the same time whether or not the user exists.
+func (s *Service) verifyLocal(ctx context.Context, n loginName, user userRecord, pass string) (directory.Account, string, error) {
 	reason := user.loginBlocker()
 	if reason != "" || user.Hash == "" {
 		// With the real hash, a disabled account would reject its correct password faster.
@@ -46,16 +85,6 @@ func (s *Service) verifyMain(ctx context.Context, n loginName, user userRecord, 
 		return directory.Account{}, reason, nil
 	case !ok:
 		return directory.Account{}, "wrong password", nil
-	case !s.revocations.revoked(user.Account):
-		return user.Account, "", nil
-	}
-	// The account changed while the login waited for its turn.
-	current, err := s.find(ctx, n)
-	if err != nil {
-		return directory.Account{}, "", err
-	}
-	if current.Hash != user.Hash || current.loginBlocker() != "" {
-		return directory.Account{}, cmp.Or(current.loginBlocker(), "wrong password"), nil
 	}
 	return user.Account, "", nil
 }
@@ -69,17 +98,11 @@ type checkKey struct {
 
 // checkOnce calls check, unless the cache or a concurrent call with the same key has the result.
 func (s *Service) checkOnce(ctx context.Context, key checkKey, check func() (bool, error)) (bool, error) {
-	ctx, abandon := context.WithCancel(ctx)
-	defer abandon()
 	ok, err := s.checks.Do(ctx, key, func() (bool, error) {
 		if s.verified.has(key.password, s.cfg.Now()) {
 			return true, nil
 		}
-		ok, err := check()
-		if errors.Is(err, errAbandoned) {
-			abandon() // makes another waiting login take over
-		}
-		return ok, err
+		return check()
 	})
 	if err != nil && ctx.Err() != nil {
 		return false, errAbandoned
@@ -137,7 +160,7 @@ func (s *Service) updateVerifier(ctx context.Context, user userRecord, pass stri
 	if err == nil {
 		err = s.dir.SetVerifier(ctx, user.Credentials, verifier)
 	}
-	if err != nil && !errors.Is(err, errAbandoned) {
+	if err != nil && !errors.Is(err, errAbandoned) && !s.hashing.closed() {
 		s.log.Info("cannot store SCRAM verifier", "account", user.Address, "error", err)
 	}
 	return err == nil

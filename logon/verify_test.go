@@ -3,12 +3,15 @@ package logon
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/directory/password"
 )
@@ -97,33 +100,132 @@ func TestSimultaneousLoginsShareOneCheck(t *testing.T) {
 	})
 }
 
-func TestClientThatHungUpIsSkipped(t *testing.T) {
+// abandonLogin starts a login that must wait, and cancels it.
+func abandonLogin(t *testing.T, s *Service, credentials [2]string) {
+	ctx, cancel := context.WithCancel(t.Context())
+	startLogin(ctx, t, s, credentials, covey.Unavailable)
+	cancel()
+	synctest.Wait()
+}
+
+func TestAbandonedCorrectPasswordsAreCached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		type goneKey struct{}
-		gone := context.WithValue(t.Context(), goneKey{}, true)
-		s, _, _ := open(t, Config{Delay: -1})
+		s, dir, _ := open(t, Config{Delay: -1, PerAddr: 2, PerDay: 2})
+		directorytest.Add(t, dir, "bob@example.org", secretHash)
 		resume := stallQueue(s)
-		s.hashing.hungUp = func(ctx context.Context) bool { return ctx.Value(goneKey{}) != nil }
-		startLogin(gone, t, s, aliceSecret, covey.Unavailable)
-		startLogin(t.Context(), t, s, aliceSecret, nil) // takes over the shared check
-		wait(hangUpGrace)
-		startLogin(gone, t, s, [2]string{"alice", "within the grace period"}, covey.Denied)
+		for _, user := range []string{"alice", "alice", "alice", "bob", "bob"} {
+			abandonLogin(t, s, [2]string{user, "secret"})
+		}
 		resume()
+		wantChecks(t, s, 2, 0)
+		startLogin(t.Context(), t, s, aliceSecret, nil)
 		wantChecks(t, s, 2, 0)
 	})
 }
 
-func TestAbandonedLoginsCountAsGuesses(t *testing.T) {
+func TestAbandonedWrongPasswordsCount(t *testing.T) {
+	for _, others := range []uint64{0, maxAbandoned} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _, _ := open(t, Config{Delay: -1})
+			for i := range others {
+				s.abandoned.pending[abandonedKey{password: i}] = true
+			}
+			startLogin(t.Context(), t, s, aliceSecret, nil)
+			resume := stallQueue(s)
+			for i := range s.cfg.PerAddr {
+				abandonLogin(t, s, [2]string{"alice", fmt.Sprint("guess", i)})
+			}
+			if got := len(s.abandoned.pending); got > maxAbandoned {
+				t.Errorf("%d background checks", got)
+			}
+			startLogin(t.Context(), t, s, aliceSecret, covey.Limit) // although it is cached
+			resume()
+		})
+	}
+}
+
+func TestCloseEndsQueuedLoginsWithoutCounting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _, _ := open(t, Config{Delay: -1})
 		startLogin(t.Context(), t, s, aliceSecret, nil)
+		s.cfg.Share = func(o LoginOutcome) { t.Errorf("shared %+v", o) }
 		stallQueue(s)
-		for range s.cfg.PerAddr {
-			ctx, cancel := context.WithCancel(t.Context())
-			startLogin(ctx, t, s, [2]string{"alice", "guess"}, covey.Unavailable)
-			cancel()
+		abandonLogin(t, s, [2]string{"alice", "abandoned"})
+		for range 2 * s.cfg.PerAddr {
+			startLogin(t.Context(), t, s, [2]string{"alice", "queued"}, covey.Unavailable)
 		}
-		startLogin(t.Context(), t, s, aliceSecret, covey.Limit)
+		s.Close()
+		startLogin(t.Context(), t, s, aliceSecret, covey.Unavailable)
+		if got := s.metrics.pending.Load(); got != 0 {
+			t.Errorf("%d logins are still pending", got)
+		}
+	})
+}
+
+// openRemote returns a Service with an empty cache, and an LDAP user ann who has used the given passwords.
+func openRemote(t *testing.T, used ...string) (*Service, *bindServer) {
+	server := &bindServer{}
+	dir := directorytest.WithOutside(t, server)
+	directorytest.Add(t, dir, "local@example.org", "")
+	ann := directory.External{Address: directorytest.Address(t, "ann@example.org"), Secret: password.Remote("1")}
+	if _, err := dir.Sync(t.Context(), ann); err != nil {
+		t.Fatal(err)
+	}
+	s, _ := New(Config{Directory: dir, Delay: -1})
+	for _, server.password = range used {
+		startLogin(t.Context(), t, s, [2]string{"ann", server.password}, nil)
+	}
+	server.password = "first"
+	s.verified = newPasswordCache(s.cfg.Entries)
+	return s, server
+}
+
+var annFirst = [2]string{"ann", "first"}
+
+func TestBindExpiresWhileLoginWaits(t *testing.T) {
+	for _, used := range [][]string{nil, {"first"}, {"first", "newer"}} {
+		for queued, want := range map[time.Duration]error{remoteCacheTTL / 2: nil, remoteCacheTTL: covey.Denied} {
+			synctest.Test(t, func(t *testing.T) {
+				s, server := openRemote(t, used...)
+				resume := stallQueue(s)
+				startLogin(t.Context(), t, s, annFirst, want)
+				server.password = "second"
+				wait(queued)
+				resume()
+				wait(remoteCacheTTL - queued)
+				startLogin(t.Context(), t, s, annFirst, covey.Denied)
+			})
+		}
+	}
+}
+
+func TestLDAPPasswordChangesWhileLoginWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, server := openRemote(t, "first")
+		other, _ := New(s.cfg)
+		resume := stallQueue(s)
+		startLogin(t.Context(), t, s, annFirst, covey.Denied)
+		server.password = "second"
+		startLogin(t.Context(), t, other, [2]string{"ann", "second"}, nil)
+		resume()
+	})
+}
+
+func TestSecondFactorIsAddedWhileLoginWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _, _ := open(t, Config{Delay: -1})
+		alice, err := s.Password(t.Context(), by(protocolWeb), "alice", "secret")
+		if err != nil {
+			t.Fatal(err)
+		}
+		wait(passwordCacheTTL)
+		resume := stallQueue(s)
+		startLogin(t.Context(), t, s, aliceSecret, covey.Denied)
+		secret := NewFactorSecret()
+		if _, err := s.AddSecondFactor(t.Context(), alice, secret, codeNow(t, secret)); err != nil {
+			t.Error(err)
+		}
+		resume()
 	})
 }
 

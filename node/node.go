@@ -231,6 +231,9 @@ func (n *Node) Kill() {
 
 // shutdown performs Stop's steps from 3 on. The protocol servers have until ctx is done to finish.
 func (n *Node) shutdown(ctx context.Context) error {
+	if n.logon != nil {
+		n.logon.Close()
+	}
 	errs := []error{n.servers.shutdown(ctx)}
 	if reason := n.aborted.Load(); reason != nil {
 		errs = append(errs, *reason)

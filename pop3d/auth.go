@@ -11,7 +11,6 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/serve"
 )
 
 // authorization handles the commands of the AUTHORIZATION state.
@@ -25,7 +24,7 @@ func (s *session) authorization(ctx context.Context, verb, arg string) error {
 	if verb == "USER" {
 		return s.setUser(arg)
 	}
-	ctx, cancel := context.WithTimeout(serve.WithClient(ctx, s.conn), authTimeout)
+	ctx, cancel := context.WithTimeout(ctx, authTimeout)
 	defer cancel()
 	if verb == "PASS" {
 		return s.pass(ctx, arg)

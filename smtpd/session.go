@@ -11,7 +11,6 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/logon"
 )
 
@@ -104,7 +103,7 @@ func (s *session) Auth(mech string) (sasl.Server, error) {
 		s.user, s.onEnd = &a, s.c.srv.svc.Register.Begin(s.logonConn(), a)
 		s.c.raw.Trust()
 	}
-	srv, err := s.c.srv.svc.Logon.SASL(serve.WithClient(s.c.ctx, s.c.raw), s.logonConn(), mech, done)
+	srv, err := s.c.srv.svc.Logon.SASL(s.c.ctx, s.logonConn(), mech, done)
 	if err != nil {
 		return nil, s.refuse(atAuth, err)
 	}

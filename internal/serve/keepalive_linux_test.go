@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 // tcpClients returns a function that connects to a new Listener. Its Conn is nil after a refusal.
@@ -71,17 +69,4 @@ func TestClosedConnectionIsForgotten(t *testing.T) {
 	if got := len(c.l.relaxed); got != 0 {
 		t.Errorf("got %d addresses, want 0", got)
 	}
-}
-
-func TestHungUp(t *testing.T) {
-	c, client := tcpClients(t, Config{})()
-	ctx := WithClient(t.Context(), c)
-	if _, err := client.Write([]byte("unread")); err != nil {
-		t.Fatal(err)
-	}
-	if HungUp(ctx) || HungUp(t.Context()) {
-		t.Error("HungUp is true before the client has closed")
-	}
-	client.Close()
-	servertest.WaitFor(t, "the hang-up", func() bool { return HungUp(ctx) })
 }

@@ -89,14 +89,6 @@ func LimitUnsent(c net.Conn) {
 	}
 }
 
-func (c *Conn) hungUp() bool {
-	ready := 0
-	err := c.raw.Control(func(fd uintptr) {
-		ready, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0) // -1 on error
-	})
-	return err != nil || ready > 0
-}
-
 // limitRetransmission sets a timeout if the kernel is retransmitting, which it would do for 15
 // minutes without sending keepalives. Other connections get none, because it would also disconnect
 // a client that reads slowly or misses a single keepalive.

@@ -21,6 +21,4 @@ func (c *Conn) Connected() bool { return false }
 // LimitUnsent has an effect on Linux only.
 func LimitUnsent(net.Conn) {}
 
-func (c *Conn) hungUp() bool { return false }
-
 func (c *Conn) limitRetransmission(time.Duration) {}

@@ -375,6 +375,11 @@ func (c *Config) fillDefaults() {
 // would not be enough file descriptors. Without a descriptor, a connection cannot even be rejected
 // properly.
 func (c Config) connections() int {
+	return min(c.Limits.Connections, cmp.Or(c.filesPerListener(), c.Limits.Connections))
+}
+
+// filesPerListener divides the open file limit evenly. It returns 0 if there is no limit.
+func (c Config) filesPerListener() int {
 	listeners := 0
 	for _, s := range c.Listen.services() {
 		if s.name != "metrics" {
@@ -382,13 +387,13 @@ func (c Config) connections() int {
 		}
 	}
 	if c.Files == 0 || listeners == 0 {
-		return c.Limits.Connections
+		return 0
 	}
 	// Each shard has a database and a write-ahead log. The other reserved descriptors are for log
 	// segments, listeners, admin connections and the runtime.
 	reserved := 4*(c.Cluster.Shards+1) + listeners + 128
 	const minConns = 8
-	return min(c.Limits.Connections, max((c.Files-reserved)/listeners, minConns))
+	return max((c.Files-reserved)/listeners, minConns)
 }
 
 func (l LimitsConfig) validate() error {
@@ -410,6 +415,11 @@ func (l LimitsConfig) validate() error {
 	const minSegment, maxSegment = 1 << 20, 1 << 30
 	if l.SegmentSize < minSegment || l.SegmentSize > maxSegment {
 		return covey.Errorf(covey.Invalid, "[limits] segment_size is %d: expected %d to %d", l.SegmentSize, minSegment, maxSegment)
+	}
+	const maxKeepAlive = 32_767 * time.Second // Linux rejects more
+	keepAlive := time.Duration(l.IMAPKeepAlive)
+	if keepAlive != 0 && (keepAlive < time.Second || keepAlive > maxKeepAlive) {
+		return covey.Errorf(covey.Invalid, "[limits] imap_keepalive is %v: expected 1s to %v", keepAlive, maxKeepAlive)
 	}
 	if l.Memory != 0 && l.Memory < minMemory {
 		return covey.Errorf(covey.Invalid, "[limits] memory is %d bytes: expected at least %d MiB, or 0 to detect the limit", l.Memory, minMemory>>20)

@@ -80,6 +80,8 @@ func TestConfigIsRefused(t *testing.T) {
 		{"[limits] connections", func(c *Config) { c.Limits.Connections = -1 }},
 		{"[limits] disk_reserve", func(c *Config) { c.Limits.DiskReserve = -1 }},
 		{"[limits] checkpoint_every", func(c *Config) { c.Limits.CheckpointEvery = -1 }},
+		{"[limits] imap_keepalive", func(c *Config) { c.Limits.IMAPKeepAlive = Duration(time.Second - 1) }},
+		{"[limits] imap_keepalive", func(c *Config) { c.Limits.IMAPKeepAlive = Duration(32_768 * time.Second) }},
 		{"[limits] undo_send", func(c *Config) { c.Limits.UndoSend = -1 }},
 		{"[limits] lmtp_peers", func(c *Config) { c.Limits.LMTPPeers = []string{"10.0.0.1"} }},
 		{"[outbound] allow: \"127.0.0.1\"", func(c *Config) { c.Outbound.Allow = []string{"127.0.0.1"} }},

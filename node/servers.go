@@ -53,7 +53,7 @@ type servers struct {
 	admin    *httpServer
 	log      *slog.Logger    // counts panics
 	maxConns int             // connection limit per listener
-	readers  readerFiles     // replaces maxConns for IMAP and POP3
+	files    filePool        // descriptors for client connections
 	prober   *sessionProber  // created with the logon service
 	proxies  []netip.Prefix  // trusted webmail proxies
 	searches *search.Limiter // shared by IMAP and webmail
@@ -169,10 +169,12 @@ func (n *Node) awaitPort(ctx context.Context, service, addr string, mode os.File
 
 func (n *Node) newServers() (err error) {
 	lim := n.cfg.Limits
-	n.servers.readers = newReaderFiles(n.cfg)
-	if n.servers.maxConns = n.cfg.connections(); n.servers.maxConns < lim.Connections {
+	n.servers.files = newFilePool(n.cfg)
+	n.servers.maxConns = n.cfg.connections()
+	readerConns := n.servers.files.limit(serve.Config{Conns: lim.Connections}, relayedConnFiles).Conns
+	if min(n.servers.maxConns, readerConns) < lim.Connections {
 		n.log.Warn("connection limit reduced: raise the open file limit (ulimit -n, LimitNOFILE)",
-			"configured", lim.Connections, "connections", n.servers.maxConns, "imap_pop3", n.servers.readers.conns, "files", n.cfg.Files)
+			"configured", lim.Connections, "connections", n.servers.maxConns, "imap_pop3", readerConns, "files", n.cfg.Files)
 	}
 	clearText := logon.ClearTextLoopback
 	if lim.ClearTextLogin == "never" {
@@ -190,7 +192,8 @@ func (n *Node) newServers() (err error) {
 	sm, im, pm, conns := smtpd.NewMetrics(), imapd.NewMetrics(), pop3d.NewMetrics(), n.conns
 	listeners := make(map[smtpd.Kind]serve.Config)
 	for _, k := range []smtpd.Kind{smtpd.MX, smtpd.Submission, smtpd.Submissions, smtpd.LMTP} {
-		listeners[k] = n.memory.limitConnections(serve.Config{Conns: n.servers.maxConns, PerAddr: lim.PerAddress}, smtpConnBytes)
+		cfg := n.servers.files.limit(serve.Config{Conns: n.servers.maxConns, PerAddr: lim.PerAddress}, 1)
+		listeners[k] = n.memory.limitConnections(cfg, smtpConnBytes)
 	}
 	n.servers.smtp, err = smtpd.New(smtpd.Config{
 		Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), MaxMessageBytes: lim.MessageSize, MaxRecipients: lim.Recipients,
@@ -301,8 +304,9 @@ func (n *Node) wrap(name string, l net.Listener) net.Listener {
 		IdleKeepAlive: time.Duration(n.cfg.Limits.IMAPKeepAlive),
 	}
 	if strings.HasPrefix(name, "imap") || strings.HasPrefix(name, "pop3") {
-		cfg = n.servers.readers.limit(cfg)
+		cfg.Conns = n.cfg.Limits.Connections // may use the whole pool
 	}
+	cfg = n.servers.files.limit(cfg, relayedConnFiles)
 	connBytes := int64(readerConnBytes)
 	if strings.HasPrefix(name, "http") {
 		connBytes = httpConnBytes

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSharedFiles(t *testing.T) {
-	cfg := Config{Conns: 28, Reserve: 2, OwnFiles: 4, SharedFiles: memory.New(24, 0)}
+	cfg := Config{Conns: 28, Reserve: 2, OwnConns: 4, ConnFiles: 3, SharedFiles: memory.New(3*24, 0)}
 	fill := func(l *Listener, addr string, want int) {
 		t.Helper()
 		for reason := ""; reason == ""; {

@@ -62,10 +62,11 @@ type Config struct {
 	ConnBytes int64
 
 	// SharedFiles counts file descriptors that several listeners share; nil means no limit. A
-	// listener borrows from it for connections beyond OwnFiles, half of which are kept like Reserve.
-	// Conns must not exceed the sum of both.
+	// listener borrows ConnFiles of them for each connection beyond OwnConns, half of which are kept
+	// like Reserve. Conns must not exceed what both allow together.
 	SharedFiles *memory.Budget
-	OwnFiles    int
+	ConnFiles   int
+	OwnConns    int
 
 	// IdleKeepAlive is the time between TCP keepalives after Conn.RelaxKeepAlive; 0 means 10 minutes.
 	IdleKeepAlive time.Duration
@@ -230,13 +231,13 @@ func (l *Listener) admit(c net.Conn) (*Conn, string) {
 	return conn, ""
 }
 
-// borrowFileLocked reports whether there is a descriptor for c, which the gate has counted.
+// borrowFileLocked reports whether there are descriptors for c, which the gate has counted.
 func (l *Listener) borrowFileLocked(c *Conn) bool {
-	own := l.cfg.OwnFiles
+	own := l.cfg.OwnConns
 	if !l.gate.mayUseReserve(c.remote, c.accepted) {
 		own /= 2
 	}
-	return l.borrowed.TryGrowTo(int64(l.gate.open - own))
+	return l.borrowed.TryGrowTo(int64((l.gate.open - own) * l.cfg.ConnFiles))
 }
 
 // leave undoes admit.
@@ -246,7 +247,7 @@ func (l *Listener) leave(c *Conn) {
 	delete(l.open, c)
 	c.memory.Release()
 	l.gate.leave(c.remote)
-	l.borrowed.ShrinkTo(int64(l.gate.open - l.cfg.OwnFiles/2))
+	l.borrowed.ShrinkTo(int64((l.gate.open - l.cfg.OwnConns/2) * l.cfg.ConnFiles))
 	l.forgetRelaxedLocked(c)
 	l.cfg.Metrics.Open.WithLabelValues(l.cfg.Name).Dec()
 }

@@ -30,8 +30,7 @@ var loginCostRow = row{
 // relaying is therefore the second burst, with cached passwords.
 func runLogins(ctx context.Context, l *lab) (figures []figure, err error) {
 	few, many := l.fullOrShort(600, 20), l.fullOrShort(5000, 50)
-	// By default, a listener accepts only 4,000 connections.
-	c, err := l.newCluster(ctx, clusterConfig{users: many, env: []string{"COVEY_LIMITS_CONNECTIONS=8000"}})
+	c, err := l.newCluster(ctx, clusterConfig{users: many})
 	if err != nil {
 		return nil, err
 	}

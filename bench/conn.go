@@ -28,7 +28,8 @@ type conn struct {
 	r    *bufio.Reader
 	w    *bufio.Writer
 
-	release func() bool // stops watching the run's context
+	release func() bool           // stops watching the run's context
+	onWait  func(began time.Time) // if set before throttle, called after each successful read or write
 
 	mu          sync.Mutex // guards interrupted and serializes deadline changes
 	interrupted bool
@@ -140,6 +141,13 @@ func (c *conn) interrupt() {
 	_ = c.net.SetDeadline(time.Now().Add(gracePeriod))
 }
 
+// resume undoes interrupt, unless ctx has ended.
+func (c *conn) resume(ctx context.Context) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.interrupted = ctx.Err() != nil
+}
+
 // close closes the connection immediately. Slices returned by earlier reads become invalid.
 func (c *conn) close() {
 	c.release()
@@ -166,12 +174,13 @@ type throttledConn struct {
 	rate          int             // bytes per second; 0 means no limit
 	resetDeadline func()          // sets the deadline for the next chunk
 	loadDone      <-chan struct{} // closed when the load ends, which lifts the limit
+	onWait        func(time.Time) // see conn.onWait
 }
 
 // throttle limits c to the given number of bytes per second, until the load context ends.
 func (c *conn) throttle(load context.Context, rate int, timeout time.Duration) {
 	c.mu.Lock()
-	c.net = &throttledConn{Conn: c.net, rate: rate, resetDeadline: func() { c.setTimeout(timeout) }, loadDone: load.Done()}
+	c.net = &throttledConn{Conn: c.net, rate: rate, resetDeadline: func() { c.setTimeout(timeout) }, loadDone: load.Done(), onWait: c.onWait}
 	c.mu.Unlock()
 	c.use(c.net)
 }
@@ -185,8 +194,7 @@ func (l *throttledConn) chunk(b []byte) []byte {
 }
 
 func (l *throttledConn) Read(b []byte) (int, error) {
-	l.resetDeadline()
-	n, err := l.Conn.Read(l.chunk(b))
+	n, err := l.transfer(l.Conn.Read, l.chunk(b))
 	l.delay(n)
 	return n, err
 }
@@ -198,14 +206,24 @@ func (l *throttledConn) Write(b []byte) (int, error) {
 	for done < len(b) {
 		part := l.chunk(b[done:])
 		l.delay(len(part))
-		l.resetDeadline()
-		n, err := l.Conn.Write(part)
+		n, err := l.transfer(l.Conn.Write, part)
 		done += n
 		if err != nil {
 			return done, err
 		}
 	}
 	return done, nil
+}
+
+// transfer reads or writes one chunk.
+func (l *throttledConn) transfer(do func([]byte) (int, error), b []byte) (int, error) {
+	l.resetDeadline()
+	began := time.Now()
+	n, err := do(b)
+	if err == nil && l.onWait != nil {
+		l.onWait(began)
+	}
+	return n, err
 }
 
 // delay sleeps for the transfer time of n bytes.

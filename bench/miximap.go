@@ -95,8 +95,7 @@ func (b *imapClient) begin(ctx context.Context, planned time.Time) error {
 	c, err := dial(ctx, &b.s.cfg, b.s.to)
 	if err == nil {
 		b.s.use(c)
-		b.addr = c.addr
-		c.throttle(b.loadCtx, b.lineRate(), b.s.cfg.Timeout)
+		b.attach(c, b.s.cfg.Timeout)
 		err = b.s.greeting()
 	}
 	b.observe(ctx, imapConnect, planned, 0, err)
@@ -195,12 +194,12 @@ func (b *imapClient) trimMailbox(ctx context.Context) error {
 		return nil
 	}
 	old := b.uids[0] + ":" + b.uids[excess-1]
-	b.uids = b.uids[excess:]
 	err := b.do(ctx, "STORE", "UID STORE "+old+` +FLAGS.SILENT (\Deleted)`)
 	if err == nil {
 		err = b.do(ctx, "EXPUNGE", "EXPUNGE")
 	}
-	b.mail.addDeleted(b.user, excess, err)
+	b.mail.addDeletedOnce(b.user, b.uids[:excess], err)
+	b.uids = b.uids[excess:]
 	return err
 }
 
@@ -278,16 +277,26 @@ func (b *imapClient) stayIdle(ctx context.Context) error {
 	if !b.offers("IDLE") {
 		return rejected("IDLE", "not supported by the server")
 	}
-	for {
-		b.inWindow = b.measured(time.Now())
+	for b.loadCtx.Err() == nil {
+		began := time.Now()
+		b.inWindow = b.measured(began)
 		if err := b.s.startIdle(); err != nil {
+			b.downSince(began)
 			return err
 		}
-		if err := b.s.waitForMail(); err != nil {
+		if err := b.waitInIdle(ctx); err != nil {
 			return err
 		}
 		b.inWindow = b.measured(time.Now())
-		if err := b.endIdle(ctx); err != nil {
+		silent := !b.s.newMail
+		err := b.endIdle(ctx)
+		if err == nil && b.loadCtx.Err() != nil {
+			err = b.do(ctx, "NOOP", "NOOP")
+		}
+		if err != nil {
+			if silent {
+				b.downSince(began)
+			}
 			return err
 		}
 		for b.s.newMail { // mail announced during a FETCH is not announced again in IDLE
@@ -297,20 +306,47 @@ func (b *imapClient) stayIdle(ctx context.Context) error {
 			}
 		}
 	}
+	return nil
 }
 
-// idleUntilDone is like stayIdle, but succeeds if the session lasts until ctx ends. A client that an
-// outage has disconnected at that point must still get back in.
-func (b *imapClient) idleUntilDone(ctx context.Context) error {
-	err := b.stayIdle(ctx)
-	if ctx.Err() == nil {
-		return err
+// waitInIdle is like waitForMail, but also returns when the load ends. The connection stays usable
+// until ctx ends.
+func (b *imapClient) waitInIdle(ctx context.Context) error {
+	interrupted := make(chan struct{})
+	stop := context.AfterFunc(b.loadCtx, func() {
+		b.s.c.interrupt()
+		close(interrupted)
+	})
+	b.idling = true
+	err := b.s.waitForMail()
+	b.idling = false
+	if !stop() {
+		<-interrupted
+		b.s.c.resume(ctx)
 	}
-	if b.down.since.IsZero() {
+	return err
+}
+
+// downSince dates the downtime of a broken session from the server's last response or from the
+// kill, whichever is later.
+func (b *imapClient) downSince(lastResponse time.Time) {
+	b.down.since = b.outage.began()
+	if lastResponse.After(b.down.since) {
+		b.down.since = lastResponse
+	}
+}
+
+// idleUntilDone is like stayIdle, but succeeds if the session lasts until ctx ends. If a node is
+// killed, the session must also respond at the end, because a hung session looks like a quiet one.
+func (b *imapClient) idleUntilDone(ctx context.Context) error {
+	if b.cfg.Kill != nil {
+		ctx = b.runCtx
+	}
+	err := b.stayIdle(ctx)
+	if ctx.Err() != nil {
 		return nil
 	}
-	defer b.s.close()
-	return b.begin(b.runCtx, time.Now())
+	return err
 }
 
 // startIdleSessions starts the long-lived IDLE sessions, spreading them over the warm-up. They run

@@ -40,6 +40,7 @@ type outage struct {
 	killedAt time.Time
 	downtime observed // one sample per interrupted session
 	errors   classes
+	stall    time.Duration // the longest wait for the server that ended without an error
 }
 
 func (o *outage) start() {
@@ -56,9 +57,25 @@ func (o *outage) began() time.Time {
 	return o.killedAt
 }
 
-// explains reports whether err may be a consequence of the kill.
-func (o *outage) explains(err error) bool {
-	return err != nil && !notStarted(err) && !isInterrupt(err) && !o.began().IsZero()
+// affects reports whether the kill may have affected a session or request that started at began.
+func (o *outage) affects(began time.Time) bool {
+	killedAt := o.began()
+	return !killedAt.IsZero() && began.Before(killedAt.Add(downtimeLimit))
+}
+
+// excused reports whether err may be a consequence of the kill.
+func (v *mixSession) excused(err error) bool {
+	return err != nil && !notStarted(err) && !isInterrupt(err) && (v.retrying || v.outage.affects(v.planned))
+}
+
+// addWait records a successful read or write that started at began.
+func (v *mixSession) addWait(began time.Time) {
+	if v.idling || !v.outage.affects(began) {
+		return
+	}
+	v.outage.mu.Lock()
+	defer v.outage.mu.Unlock()
+	v.outage.stall = max(v.outage.stall, time.Since(began))
 }
 
 // add records an interrupted session, given the results of its first and last attempts.
@@ -112,9 +129,12 @@ func (d *downtime) end() {
 // modem do not count as downtime.
 func (v *mixSession) reconnecting(ctx context.Context, attempt func() error) error {
 	first := replaceIfCanceled(ctx, attempt())
-	if !v.outage.explains(first) {
+	if !v.excused(first) {
 		return first
 	}
+	v.retrying = true
+	kind := v.lastKind
+	measured := v.inWindow
 	err := first
 	for err != nil {
 		v.down.start(time.Now())
@@ -132,6 +152,9 @@ func (v *mixSession) reconnecting(ctx context.Context, attempt func() error) err
 	err = replaceIfCanceled(ctx, err)
 	if !isInterrupt(err) {
 		v.outage.add(first, err, v.down.total)
+	}
+	if measured { // the interrupted request took as long as all its retries
+		v.rec.observe(kind, v.down.total, 0, err)
 	}
 	return err
 }
@@ -168,7 +191,7 @@ func (p *period) judgeOutage(l *MixLoad, lost int64) {
 	back.evaluate(down.within)
 	l.Outage = &MixOutage{
 		At: p.outage.began().Sub(p.begin).Seconds(), Interrupted: down.n, NotBack: down.n - down.within,
-		Longest: back.Latency.Max / 1000, Missing: uncounted, Errors: p.outage.errors.list(),
+		Longest: max(back.Latency.Max/1000, p.outage.stall.Seconds()), Missing: uncounted, Errors: p.outage.errors.list(),
 	}
 	for i := range l.Outage.Errors {
 		l.Outage.Errors[i].Hint = "" // the cause is known
@@ -181,9 +204,14 @@ func (p *period) judgeOutage(l *MixLoad, lost int64) {
 		kept.evaluate(kept.Count - l.Outage.Missing)
 	}
 	l.Pass = back.Pass && kept.Pass
-	l.Own = l.Own && l.Pass
+	probes := &p.rec.seen[delivery]
+	l.Own = l.Own && l.Pass && probes.within == probes.n
 	for i := range l.Rows {
 		row := &l.Rows[i]
+		if row.Name == requestRows[delivery].name { // a probe detects a loss that a duplicate hides from the count
+			row.Needed = 100
+			row.evaluate(probes.within)
+		}
 		if row.Needed == requiredPercent && !p.cfg.Capacity {
 			row.Needed = 0
 			row.Pass = true

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -245,15 +246,17 @@ type mailCounts struct {
 	recipients  atomic.Int64   // local recipients of those messages
 	unconfirmed atomic.Int64   // deliveries and deletions that the server did not confirm
 	growth      []atomic.Int64 // minimum net growth of each mailbox if no mail is lost
+	subtracted  sync.Map       // set of messageKey: messages whose deletion was not confirmed
 }
 
-// endOfData is the SMTP step after which a message may have been accepted even without a reply.
+// endOfData is the SMTP step after which a message may have been stored even without a reply, or
+// with a 4xx reply.
 const endOfData = "end of DATA"
 
 // addSent records a message sent to the given users. err is the result of the transaction.
 func (b *mailCounts) addSent(users []int, err error) {
 	if err != nil {
-		if f, ok := errors.AsType[*failure](err); ok && f.closed && f.step == endOfData {
+		if f, ok := errors.AsType[*failure](err); ok && !strings.HasPrefix(f.reply, "5") && f.step == endOfData {
 			b.unconfirmed.Add(int64(len(users)))
 		}
 		return
@@ -270,6 +273,29 @@ func (b *mailCounts) addDeleted(user, messages int, err error) {
 	b.growth[user].Add(-int64(messages))
 	if err != nil {
 		b.unconfirmed.Add(int64(messages))
+	}
+}
+
+// A messageKey identifies a message in a user's mailbox.
+type messageKey struct {
+	user int
+	id   string
+}
+
+// addDeletedOnce is like addDeleted, but skips messages that a failed deletion has already
+// subtracted. Subtracting them again would hide as many lost messages. An empty ID means unknown.
+func (b *mailCounts) addDeletedOnce(user int, ids []string, err error) {
+	messages := 0
+	for _, id := range ids {
+		if _, again := b.subtracted.LoadAndDelete(messageKey{user, id}); !again {
+			messages++
+		}
+	}
+	b.addDeleted(user, messages, err)
+	for _, id := range ids {
+		if err != nil && id != "" {
+			b.subtracted.Store(messageKey{user, id}, true)
+		}
 	}
 }
 

@@ -107,6 +107,7 @@ func TestUnsureMail(t *testing.T) {
 	b := mailCounts{growth: make([]atomic.Int64, 3)}
 	b.addSent([]int{0, 1}, nil)
 	b.addSent([]int{0, 1}, rejected(endOfData, "451 later"))
+	b.addSent([]int{0, 1}, rejected(endOfData, "554 no"))
 	b.addSent([]int{0, 1}, connFailure("RCPT", io.EOF))
 	b.addSent([]int{0, 1}, connFailure(endOfData, io.EOF))
 	b.addDeleted(2, 3, connFailure("QUIT", io.EOF))
@@ -115,7 +116,7 @@ func TestUnsureMail(t *testing.T) {
 		t.Errorf("without any: %d, %v", l.Unsure, l.remarks())
 	}
 	l.Unsure = b.unconfirmed.Load()
-	if got := strings.Join(l.remarks(), "; "); l.Unsure != 5 || !strings.Contains(got, "did not confirm the delivery or deletion of 5 messages") {
+	if got := strings.Join(l.remarks(), "; "); l.Unsure != 7 || !strings.Contains(got, "did not confirm the delivery or deletion of 7 messages") {
 		t.Errorf("%d, %s", l.Unsure, got)
 	}
 }

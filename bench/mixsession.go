@@ -20,6 +20,9 @@ type mixSession struct {
 	rng      *rand.Rand
 	addr     string // the server address that accepted the connection
 	down     downtime
+	retrying bool                         // the kill has interrupted the session
+	idling   bool                         // waiting for mail in IDLE, which is not a stall
+	lastKind requestKind                  // of the most recent request
 	sign     func([]byte) ([]byte, error) // see MixConfig.Sign; nil for unsigned mail
 }
 
@@ -46,15 +49,28 @@ func (v *mixSession) end(measured bool, err error) {
 
 // observe records one request that started at began.
 func (v *mixSession) observe(ctx context.Context, f requestKind, began time.Time, size int64, err error) {
-	if f != delivery && v.outage.explains(err) { // reported as downtime instead
+	v.lastKind = f
+	if f != delivery && v.excused(err) { // reported as downtime instead
 		if size == 0 { // during a transfer, the client was still being served
 			v.down.start(began)
 		}
 		return
 	}
+	if v.retrying && !v.down.since.IsZero() { // part of the interrupted request's time
+		return
+	}
 	if v.inWindow {
 		v.rec.observe(f, time.Since(began), size, replaceIfCanceled(ctx, err))
 	}
+}
+
+// attach sets up a new connection of the session.
+func (v *mixSession) attach(c *conn, timeout time.Duration) {
+	v.addr = c.addr
+	if v.cfg.Kill != nil {
+		c.onWait = v.addWait
+	}
+	c.throttle(v.loadCtx, v.lineRate(), timeout)
 }
 
 // lineRate picks the speed of the session's connection in bytes per second. 0 means no limit.
@@ -72,8 +88,8 @@ func (v *mixSession) recipients() (local []int, remote []string) {
 	for range v.profile.recipients.draw(v.rng) {
 		if v.stream == fromUsers && v.rng.Float64() < v.profile.remoteShare {
 			to := v.remote.unmeasuredAddress()
-			if v.inWindow {
-				to = v.remote.address()
+			if v.inWindow || v.cfg.Kill != nil {
+				to = v.remote.trackedAddress(v.inWindow)
 			}
 			remote = append(remote, to)
 			continue
@@ -124,7 +140,7 @@ func (v *mixSession) send(ctx context.Context) error {
 	acceptedAt := time.Now()
 	v.remote.markAccepted(remote)
 	_, err = s.command("QUIT", "QUIT\r\n")
-	if v.outage.explains(err) {
+	if v.excused(err) {
 		err = nil // the message was accepted, so the user notices nothing
 	}
 	s.close()
@@ -153,8 +169,8 @@ func (v *mixSession) reserve(local []int) bool {
 func (v *mixSession) open(ctx context.Context, s *smtpSession, user int) error {
 	c, err := dial(ctx, &s.cfg, s.to)
 	if err == nil {
-		s.c, v.addr = c, c.addr
-		c.throttle(v.loadCtx, v.lineRate(), s.cfg.Timeout)
+		s.c = c
+		v.attach(c, s.cfg.Timeout)
 		_, err = s.expect("greeting", 2)
 	}
 	v.observe(ctx, smtpConnect, v.planned, 0, err)
@@ -263,8 +279,8 @@ func (v *mixSession) download(ctx context.Context, s *pop3Session, user int) err
 	defer s.close()
 	c, err := dial(ctx, &s.cfg, s.to)
 	if err == nil {
-		s.c, v.addr = c, c.addr
-		c.throttle(v.loadCtx, v.lineRate(), s.cfg.Timeout)
+		s.c = c
+		v.attach(c, s.cfg.Timeout)
 		_, err = s.expect("greeting")
 	}
 	v.observe(ctx, popConnect, v.planned, 0, err)
@@ -283,8 +299,11 @@ func (v *mixSession) download(ctx context.Context, s *pop3Session, user int) err
 	if err == nil {
 		v.down.end()
 	}
+	var ids []string
 	for i := 1; i <= count && err == nil; i++ {
-		err = v.fetch(ctx, s, i)
+		var id string
+		id, err = v.fetch(ctx, s, i)
+		ids = append(ids, id)
 	}
 	if err != nil {
 		return err // without QUIT, nothing is deleted (RFC 1939, section 6)
@@ -293,26 +312,39 @@ func (v *mixSession) download(ctx context.Context, s *pop3Session, user int) err
 	if _, err = s.command("QUIT", "QUIT\r\n"); err != nil {
 		v.down.start(began)
 	}
-	v.mail.addDeleted(user, count, err)
+	v.mail.addDeletedOnce(user, ids, err)
 	return err
 }
 
-// fetch retrieves and deletes message i.
-func (v *mixSession) fetch(ctx context.Context, s *pop3Session, i int) error {
+// messageID returns the Message-ID of a generated message, or "".
+func messageID(head []byte) string {
+	_, rest, _ := bytes.Cut(head, []byte("\nMessage-ID: <"))
+	id, _, _ := bytes.Cut(rest, []byte(">"))
+	return string(id)
+}
+
+// fetch retrieves and deletes message i. It returns the Message-ID only if the session may be
+// retried, because keeping the text takes memory.
+func (v *mixSession) fetch(ctx context.Context, s *pop3Session, i int) (string, error) {
+	var head []byte
+	var keep *[]byte
+	if v.cfg.Kill != nil {
+		keep = &head
+	}
 	began, number := time.Now(), strconv.Itoa(i)
 	_, err := s.command("RETR", "RETR ", number, "\r\n")
 	size := int64(0) // bytes received, even on error
 	if err == nil {
-		if size, err = readPOP3Body(s.c.r, nil); err != nil {
+		if size, err = readPOP3Body(s.c.r, keep); err != nil {
 			err = connFailure("RETR", err)
 		}
 	}
 	v.observe(ctx, popRetrieve, began, size, err)
 	if err != nil {
-		return err
+		return "", err
 	}
 	began = time.Now()
 	_, err = s.command("DELE", "DELE ", number, "\r\n")
 	v.observe(ctx, popDelete, began, 0, err)
-	return err
+	return messageID(head), err
 }

@@ -24,7 +24,8 @@ type remoteSink struct {
 	mu          sync.Mutex // guards the following fields
 	loadStep    int        // index of the current load step
 	atEnd       *[2]int64  // the result of counts once the current load step has ended
-	issued      int64      // measured addresses issued in the current load step
+	issued      int64      // tracked addresses issued in the current load step
+	measured    []uint64   // bit set: recipients of the measurement window
 	accepted    []uint64   // bit set: recipients accepted by the server under test
 	received    []uint64   // bit set: recipients whose mail reached the sink
 	numReceived int64      // total recipients received, measured or not
@@ -46,24 +47,32 @@ func (e *remoteSink) begin() {
 	defer e.mu.Unlock()
 	e.loadStep++
 	e.atEnd, e.issued, e.accepted, e.received = nil, 0, nil, nil
+	e.measured = nil
 }
 
 // end freezes the counts of the current load step.
 func (e *remoteSink) end() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	accepted, arrived := e.countsLocked()
+	accepted, arrived := e.countsLocked(e.measured)
 	e.atEnd = &[2]int64{accepted, arrived}
 }
 
 // address returns a new recipient address whose delivery is measured.
-func (e *remoteSink) address() string {
+func (e *remoteSink) address() string { return e.trackedAddress(true) }
+
+// trackedAddress returns a new recipient address. Unless it is measured, only finalCounts includes it.
+func (e *remoteSink) trackedAddress(measured bool) string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	n := e.issued
 	e.issued++
 	if n%64 == 0 {
 		e.accepted, e.received = append(e.accepted, 0), append(e.received, 0)
+		e.measured = append(e.measured, 0)
+	}
+	if measured {
+		e.measured[n/64] |= 1 << (n % 64)
 	}
 	return fmt.Sprintf("%s-%d-%d@%s", e.run, e.loadStep, n, e.domain)
 }
@@ -81,18 +90,21 @@ func (e *remoteSink) counts() (accepted, arrived int64) {
 	if e.atEnd != nil {
 		return e.atEnd[0], e.atEnd[1]
 	}
-	return e.countsLocked()
+	return e.countsLocked(e.measured)
 }
 
-// finalCounts is like counts, but includes what happened after the end of the load step.
+// finalCounts is like counts, but includes all tracked recipients, and what happened after the end
+// of the load step.
 func (e *remoteSink) finalCounts() (accepted, arrived int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.countsLocked()
+	return e.countsLocked(e.accepted)
 }
 
-func (e *remoteSink) countsLocked() (accepted, arrived int64) {
+// countsLocked counts the recipients in the bit set among.
+func (e *remoteSink) countsLocked(among []uint64) (accepted, arrived int64) {
 	for i, set := range e.accepted {
+		set &= among[i]
 		accepted += int64(bits.OnesCount64(set))
 		arrived += int64(bits.OnesCount64(set & e.received[i]))
 	}
@@ -117,7 +129,7 @@ func (e *remoteSink) total() int64 {
 	return e.numReceived
 }
 
-// mark adds the measured recipients to a bit set, which must be e.accepted or e.received.
+// mark adds the tracked recipients to a bit set, which must be e.accepted or e.received.
 func (e *remoteSink) mark(recipients []string, set *[]uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -245,12 +245,12 @@ func (c *benchMixCmd) runPostfixDovecot(ctx context.Context, io stdio, cfg bench
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	stack := new(thirdparty.Stack)
-	cfg.Settings += "; Maildir over LMTP, reused processes, raised process and connection limits, no POP3 flag updates, authentication cache on"
+	cfg.Settings += "; Maildir over LMTP, reused processes, raised process and connection limits, no POP3 flag updates"
 	if setup.production {
 		stack, err = thirdparty.StartProduction(ctx, thirdparty.Production{
 			Prefix: thirdparty.Cache(), Dir: dir, Accounts: setup.accounts, Sink: setup.smarthost, Resolver: setup.resolver,
 		})
-		cfg.Settings += " (Dovecot still hashes at every login, with one worker per CPU), rspamd without content rules"
+		cfg.Settings += ", authentication cache on (Dovecot still hashes at every login, with one worker per CPU), rspamd without content rules"
 	} else {
 		stack.Postfix, stack.Dovecot, err = thirdparty.StartPostfixDovecot(ctx, thirdparty.Cache(), dir, setup.accounts, setup.smarthost)
 		cfg.Restart = func(ctx context.Context) ([]int, error) { return restartCold(ctx, stack, dir) }

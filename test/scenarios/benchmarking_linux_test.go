@@ -105,5 +105,13 @@ func TestBenchmarkRecipe(t *testing.T) {
 	if regexp.MustCompile(`--tls|\[limits\]|did not accept`).MatchString(report) {
 		t.Error("the report asks for other settings")
 	}
+	for _, row := range []string{"local delivery", "remote delivery", "POP retrieve"} {
+		if !regexp.MustCompile(row + ` .* [1-9]\d*\.\d\d % +[1-9]`).MatchString(report) {
+			t.Errorf("the report shows no successful %s", row)
+		}
+	}
+	if rejection := regexp.MustCompile(`(?m)^\d+ × .*: (5\d\d|-ERR \[AUTH\]).*`).FindString(report); rejection != "" {
+		t.Errorf("the server rejected sessions: %s", rejection)
+	}
 	t.Log(report)
 }

@@ -15,7 +15,7 @@ import (
 
 var loginsRow = row{
 	name: "cluster-logins",
-	what: "logins refused, of 600 and of 5,000 that arrive simultaneously at one of three nodes",
+	what: "logins refused, of 600 and of 5,000 that arrive simultaneously at one of three nodes; SSHA512 password hashes instead of Argon2id, no TLS, outbound mail off, clients on loopback (exempt from per_address)",
 	run:  runLogins,
 }
 
@@ -30,23 +30,24 @@ var loginCostRow = row{
 // relaying is therefore the second burst, with cached passwords.
 func runLogins(ctx context.Context, l *lab) (figures []figure, err error) {
 	few, many := l.fullOrShort(600, 20), l.fullOrShort(5000, 50)
-	c, err := l.newCluster(ctx, clusterConfig{users: many})
+	c, err := l.newCluster(ctx, clusterConfig{users: few + many})
 	if err != nil {
 		return nil, err
 	}
-	accounts := thirdparty.Accounts("user", many)
+	accounts := thirdparty.Accounts("user", few+many)
 	for _, n := range []int{few, many} {
 		for _, step := range []struct{ service, cache string }{{"imap", "uncached"}, {"imap", "cached"}, {"pop3", "cached"}} {
 			b := loginBurst(c.nodes[0], step.service, accounts[:n])
 			figures = append(figures, figure{
 				Name:  fmt.Sprintf("%s logins accepted, of %d %s", strings.ToUpper(step.service), n, step.cache),
 				Value: float64(n - b.refused), Goal: float64(n),
-				Note: fmt.Sprintf("%d refused, in %.1f s; %v", b.refused, b.took.Seconds(), b.causes),
+				Note: fmt.Sprintf("SSHA512 hashes, no TLS; %d refused, in %.1f s; %v", b.refused, b.took.Seconds(), b.causes),
 			})
 			if err := pause(ctx, time.Second); err != nil { // lets the sessions end
 				return nil, err
 			}
 		}
+		accounts = accounts[n:] // the next burst needs passwords that are not cached
 	}
 	return figures, nil
 }

@@ -31,7 +31,7 @@ const (
 	clusterMixUsers = 3000
 )
 
-const mixNote = "SM01-profile load, not a SPECmail result; production settings, cached passwords"
+const mixNote = "SM01-profile load, not a SPECmail result; production settings; Covey's passwords are cached"
 
 // mixGoal is the target ratio of a node's capacity to that of Postfix with Dovecot.
 const mixGoal = 5
@@ -46,7 +46,7 @@ func runMix(ctx context.Context, l *lab) ([]figure, error) {
 		return nil, fmt.Errorf("covey: %w", err)
 	}
 	return []figure{
-		{Name: "capacity vs. Postfix with Dovecot", Value: coveyResult.Messages / peerResult.Messages, Goal: mixGoal, Note: mixNote},
+		{Name: "capacity vs. Postfix with Dovecot", Value: coveyResult.Messages / peerResult.Messages, Goal: mixGoal, Note: mixNote + ", while Dovecot hashes at every login"},
 		{Name: "Covey", Value: coveyResult.Messages, Note: "profile messages per minute"},
 		{Name: "Postfix with Dovecot", Value: peerResult.Messages, Note: "profile messages per minute"},
 		{Name: "the generator's share of the CPU", Value: coveyResult.Generator, Goal: 0.4, Most: true, Note: "at Covey's capacity"},
@@ -141,15 +141,16 @@ func runClusterMixCPU(ctx context.Context, l *lab) ([]figure, error) {
 }
 
 // mixCPU compares the CPU time per session of three nodes with that of one, with cached passwords.
+// It uses the second of two loads, because only a single node may start the first with cold caches.
 func (l *lab) mixCPU(ctx context.Context, server, label string) ([]figure, error) {
-	load := fmt.Sprintf("--users 400 --compression 1200 --load 100 --warmup 2s --measure %v --cooldown 3s", l.loadDuration(20*time.Second, 0))
+	load := fmt.Sprintf("--users 400 --compression 1200 --load 100,100 --warmup 2s --measure %v --cooldown 3s", l.loadDuration(20*time.Second, 0))
 	var millis []float64
 	for _, nodes := range []string{"1", "3"} {
 		res, err := l.benchMix(ctx, server+" --nodes "+nodes, load)
 		if err != nil {
 			return nil, fmt.Errorf("--nodes %s: %w", nodes, err)
 		}
-		step := res.Loads[0]
+		step := res.Loads[len(res.Loads)-1]
 		if !step.Pass && !l.short { // failed sessions are cheap
 			return nil, fmt.Errorf("--nodes %s: the load failed: %+v", nodes, step.Failures)
 		}

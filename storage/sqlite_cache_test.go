@@ -72,3 +72,36 @@ func TestKeptRows(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeMailboxCachesNewestRows(t *testing.T) {
+	const total = maxCachedRows + 1
+	const boundary = total + 1 - maxCachedRows/2
+	s := open(t, Config{Path: filepath.Join(t.TempDir(), "shard")})
+	var deliveries []seglog.Command
+	for i := range uint64(total) {
+		deliveries = append(deliveries, deliver(i+1, 5))
+	}
+	s.Apply(deliveries)
+	check := func(want ...bool) {
+		t.Helper()
+		var seen []bool
+		err := s.Messages(t.Context(), Query{Mailbox: 1, UIDs: []UIDRange{{boundary - 2, boundary + 1}}}, func(m *Message) error {
+			seen = append(seen, m.Flags.System&covey.Seen != 0)
+			return nil
+		})
+		if err != nil || !cmp.Equal(seen, want) {
+			t.Errorf("got seen %v, %v; want %v", seen, err, want)
+		}
+		for _, uid := range []covey.UID{boundary - 1, boundary} {
+			_, cached := s.m.t.(*database).rowCache.Load(rowKey{1, uid})
+			if cached != (uid == boundary) {
+				t.Errorf("UID %d: got cached %t, want the cache to start at %d", uid, cached, boundary)
+			}
+		}
+	}
+	check(false, false, false, false)
+	store := StoreFlags{Account: 5, Mailbox: 1, UIDs: []UIDRange{{boundary - 1, boundary}}, Op: AddFlags, Flags: covey.Flags{System: covey.Seen}}
+	s.Apply([]seglog.Command{entry(total+1, store)})
+	check(false, true, true, false)
+	check(false, true, true, false)
+}

@@ -6,8 +6,9 @@ import (
 	"sync"
 )
 
-// maxAbandoned limits the abandoned logins that are being checked in the background.
-const maxAbandoned = 4096
+// maxAbandoned limits the abandoned logins that are being checked in the background. It allows for
+// two listeners that are full at the default connection limit.
+const maxAbandoned = 16_384
 
 // abandonedLogins tracks the background checks of logins whose caller stopped waiting.
 type abandonedLogins struct {

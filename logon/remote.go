@@ -31,6 +31,9 @@ func (s *Service) verifyRemote(ctx context.Context, user userRecord, pass string
 	}
 	expires := s.cfg.Now().Add(remoteCacheTTL)
 	verdict := s.dir.CheckPassword(ctx, user.Credentials, pass)
+	if verdict != nil && !errors.Is(verdict, covey.Denied) && errors.Is(ctx.Err(), context.Canceled) {
+		return directory.Account{}, "", errAbandoned // the client is gone, and the server may be fine
+	}
 	a, reason, err := s.applyVerdict(ctx, user, pass, verdict, expires)
 	if errors.Is(err, errAbandoned) && errors.Is(verdict, covey.Denied) {
 		return a, "wrong password", nil // another bind would count twice toward the server's lockout
@@ -39,10 +42,14 @@ func (s *Service) verifyRemote(ctx context.Context, user userRecord, pass string
 		return a, reason, err
 	}
 	// The verdict expired in the hash queue. Starting over could mean waiting there again.
-	if s.dir.CheckPassword(ctx, user.Credentials, pass) != nil {
-		return directory.Account{}, "", errStale
+	verdict = s.dir.CheckPassword(ctx, user.Credentials, pass)
+	switch {
+	case verdict == nil:
+		return a, "", nil
+	case errors.Is(verdict, covey.Denied):
+		return s.applyVerdict(ctx, user, pass, verdict, expires)
 	}
-	return a, "", nil
+	return directory.Account{}, "", errStale
 }
 
 // acceptedKey returns the cache key for a password that the server has accepted. It includes the

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -16,12 +17,16 @@ import (
 type bindServer struct {
 	password string
 	binds    int
+	onBind   func()
 }
 
 func (*bindServer) Ask(context.Context, covey.Address) error { return nil }
 
 func (b *bindServer) CheckPassword(_ context.Context, _ directory.Credentials, pass string) error {
 	b.binds++
+	if b.onBind != nil {
+		b.onBind()
+	}
 	switch b.password {
 	case "":
 		return covey.Errorf(covey.Unavailable, "down")
@@ -73,4 +78,16 @@ func TestLastPasswordIsSharedByNodes(t *testing.T) {
 	expect(1, home, "second", covey.Denied)
 	server.password = ""
 	expect(0, home, "second", covey.Unavailable)
+}
+
+func TestCanceledBindIsNotAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, server := openRemote(t, "first")
+		startLogin(t.Context(), t, s, annFirst, nil) // caches the last password
+		wait(remoteCacheTTL)
+		ctx, cancel := context.WithCancel(t.Context())
+		server.password = ""
+		server.onBind = cancel
+		startLogin(ctx, t, s, annFirst, covey.Unavailable)
+	})
 }

@@ -378,14 +378,19 @@ func (c Config) connections() int {
 	return min(c.Limits.Connections, cmp.Or(c.filesPerListener(), c.Limits.Connections))
 }
 
-// filesPerListener divides the open file limit evenly. It returns 0 if there is no limit.
-func (c Config) filesPerListener() int {
-	listeners := 0
+// clientListeners returns the number of listeners that share the open file limit.
+func (c Config) clientListeners() (n int) {
 	for _, s := range c.Listen.services() {
 		if s.name != "metrics" {
-			listeners += len(s.addrs)
+			n += len(s.addrs)
 		}
 	}
+	return n
+}
+
+// filesPerListener divides the open file limit evenly. It returns 0 if there is no limit.
+func (c Config) filesPerListener() int {
+	listeners := c.clientListeners()
 	if c.Files == 0 || listeners == 0 {
 		return 0
 	}

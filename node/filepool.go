@@ -1,23 +1,18 @@
 package node
 
-import (
-	"slices"
-
-	"github.com/covey-mail/covey/internal/memory"
-	"github.com/covey-mail/covey/internal/serve"
-)
+import "github.com/covey-mail/covey/internal/serve"
 
 // relayedConnFiles is the number of descriptors for a client whose session may be relayed: its own,
 // one to the shard's leader, and one for a session that an equally busy node relays to this one. It
 // also applies to a single node, because others can join at any time.
 const relayedConnFiles = 3
 
-// A filePool shares file descriptors among the mail and webmail listeners, because most clients use
-// the same port. Each listener keeps an eighth of its part, so that a flood on one port leaves the
-// others open. The zero value sets no limit.
+// A filePool lets a listener exceed its part of the open file limit while the others leave descriptors
+// unused, because most clients use the same port. Every listener keeps its own part, so that a flood on
+// one port leaves the others open. The zero value sets no limit.
 type filePool struct {
-	shared *memory.Budget // counts descriptors
-	own    int            // descriptors that each listener keeps
+	shared *serve.FilePool
+	part   int
 }
 
 func newFilePool(cfg Config) filePool {
@@ -25,10 +20,9 @@ func newFilePool(cfg Config) filePool {
 	if part == 0 {
 		return filePool{}
 	}
-	l := cfg.Listen
-	listeners := len(slices.Concat(l.SMTP, l.Submission, l.Submissions, l.LMTP, l.IMAP, l.IMAPS, l.POP3, l.POP3S, l.ManageSieve, l.HTTP, l.HTTPS))
-	own := max(part/8, 2*relayedConnFiles)
-	return filePool{shared: memory.New(int64(listeners*(part-own)), 0), own: own}
+	// One part is not lent, so that it is there when a quiet listener needs it.
+	lent := part * (cfg.clientListeners() - 1)
+	return filePool{shared: &serve.FilePool{Limit: int64(lent)}, part: part}
 }
 
 // limit makes a listener use the pool, and lowers its connection limit to what the pool can supply.
@@ -36,9 +30,9 @@ func (p filePool) limit(cfg serve.Config, connFiles int) serve.Config {
 	if p.shared == nil {
 		return cfg
 	}
-	cfg.SharedFiles = p.shared
+	cfg.Files = p.shared
 	cfg.ConnFiles = connFiles
-	cfg.OwnConns = p.own / connFiles
-	cfg.Conns = min(cfg.Conns, cfg.OwnConns+int(p.shared.Stats().Limit)/connFiles)
+	cfg.OwnConns = p.part
+	cfg.Conns = min(cfg.Conns, max(p.part, int(p.shared.Limit)/connFiles))
 	return cfg
 }

@@ -1,13 +1,9 @@
 package serve
 
-import (
-	"testing"
-
-	"github.com/covey-mail/covey/internal/memory"
-)
+import "testing"
 
 func TestSharedFiles(t *testing.T) {
-	cfg := Config{Conns: 28, Reserve: 2, OwnConns: 4, ConnFiles: 3, SharedFiles: memory.New(3*24, 0)}
+	cfg := Config{Conns: 40, OwnConns: 8, ConnFiles: 3, Files: &FilePool{Limit: 3 * 26}}
 	fill := func(l *Listener, addr string, want int) {
 		t.Helper()
 		for reason := ""; reason == ""; {
@@ -20,8 +16,8 @@ func TestSharedFiles(t *testing.T) {
 	}
 	flooded, other := Wrap(newScript(), cfg), Wrap(newScript(), cfg)
 	fill(flooded, "192.0.2.1", 26)
-	fill(other, "192.0.2.1", 2)
-	fill(other, "127.0.0.1", 4)
+	fill(other, "192.0.2.1", 7)
+	fill(other, "127.0.0.1", 8)
 	for c := range flooded.open {
 		c.Close()
 	}

@@ -61,12 +61,12 @@ type Config struct {
 	Memory    *memory.Budget
 	ConnBytes int64
 
-	// SharedFiles counts file descriptors that several listeners share; nil means no limit. A
-	// listener borrows ConnFiles of them for each connection beyond OwnConns, half of which are kept
-	// like Reserve. Conns must not exceed what both allow together.
-	SharedFiles *memory.Budget
-	ConnFiles   int
-	OwnConns    int
+	// Files is shared by several listeners; nil means no limit. Each connection counts as ConnFiles
+	// descriptors. When the pool is used up, a listener still accepts OwnConns connections, an eighth
+	// of which are kept like Reserve.
+	Files     *FilePool
+	ConnFiles int
+	OwnConns  int
 
 	// IdleKeepAlive is the time between TCP keepalives after Conn.RelaxKeepAlive; 0 means 10 minutes.
 	IdleKeepAlive time.Duration
@@ -121,7 +121,6 @@ type Listener struct {
 	gate     gate
 	open     map[*Conn]struct{}
 	relaxed  map[netip.Addr]map[*Conn]struct{} // connections in state keepAliveRelaxed, by addrKey
-	borrowed *memory.Reservation               // from cfg.SharedFiles
 }
 
 // Wrap returns a Listener that accepts connections from l and takes ownership of it.
@@ -135,8 +134,7 @@ func Wrap(l net.Listener, cfg Config) *Listener {
 		gate:  newGate(cfg),
 		open:  make(map[*Conn]struct{}),
 
-		relaxed:  make(map[netip.Addr]map[*Conn]struct{}),
-		borrowed: cfg.SharedFiles.Empty(),
+		relaxed: make(map[netip.Addr]map[*Conn]struct{}),
 	}
 }
 
@@ -217,7 +215,7 @@ func (l *Listener) admit(c net.Conn) (*Conn, string) {
 		conn.memory.Release()
 		return nil, reason
 	}
-	if !l.borrowFileLocked(conn) {
+	if !l.takeFilesLocked(conn) {
 		l.gate.leave(conn.remote)
 		conn.memory.Release()
 		return nil, byFiles
@@ -231,15 +229,6 @@ func (l *Listener) admit(c net.Conn) (*Conn, string) {
 	return conn, ""
 }
 
-// borrowFileLocked reports whether there are descriptors for c, which the gate has counted.
-func (l *Listener) borrowFileLocked(c *Conn) bool {
-	own := l.cfg.OwnConns
-	if !l.gate.mayUseReserve(c.remote, c.accepted) {
-		own /= 2
-	}
-	return l.borrowed.TryGrowTo(int64((l.gate.open - own) * l.cfg.ConnFiles))
-}
-
 // leave undoes admit.
 func (l *Listener) leave(c *Conn) {
 	l.mu.Lock()
@@ -247,7 +236,7 @@ func (l *Listener) leave(c *Conn) {
 	delete(l.open, c)
 	c.memory.Release()
 	l.gate.leave(c.remote)
-	l.borrowed.ShrinkTo(int64((l.gate.open - l.cfg.OwnConns/2) * l.cfg.ConnFiles))
+	l.returnFiles()
 	l.forgetRelaxedLocked(c)
 	l.cfg.Metrics.Open.WithLabelValues(l.cfg.Name).Dec()
 }
@@ -271,7 +260,7 @@ func (l *Listener) refuse(c net.Conn, reason string) {
 		l.limitLog.Exceeded(l.cfg.Logger, "[limits] memory", l.cfg.Memory.Stats().Limit, "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	case byFiles:
 		text = "Too many connections, try again later"
-		l.limitLog.Exceeded(l.cfg.Logger, "LimitNOFILE", l.cfg.SharedFiles.Stats().Limit, "listener", l.cfg.Name, "remote", c.RemoteAddr())
+		l.limitLog.Exceeded(l.cfg.Logger, "LimitNOFILE", l.cfg.Files.Limit, "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	case byAddress:
 		text = fmt.Sprintf("Too many connections from your address, at most %d", l.cfg.PerAddr)
 		l.limitLog.Exceeded(l.cfg.Logger, "[limits] per_address", int64(l.cfg.PerAddr), "listener", l.cfg.Name, "remote", c.RemoteAddr())

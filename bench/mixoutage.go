@@ -227,7 +227,7 @@ func (o *MixOutage) remarks() []string {
 		missing = "not counted"
 	}
 	list := []string{
-		fmt.Sprintf("node 1 was killed after %.0f s: %d sessions were interrupted, and %d of these clients were not back within a minute", o.At, o.Interrupted, o.NotBack),
+		fmt.Sprintf("node 1 was killed %.0f s after the warm-up began: %d sessions were interrupted, and %d of these clients were not back within a minute", o.At, o.Interrupted, o.NotBack),
 		fmt.Sprintf("longest time without service: %.1f s; acknowledged messages missing: %s", o.Longest, missing),
 	}
 	for _, e := range o.Errors {

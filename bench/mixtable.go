@@ -151,10 +151,10 @@ func (r *MixRow) verdict() string {
 // quantiles formats the latency quantiles. A quantile is left empty if there are too few samples
 // for it: p99, for example, needs 100.
 func (r *MixRow) quantiles() []string {
-	if r.Latency == (Latency{}) {
-		return nil
-	}
 	list := make([]string, 5)
+	if r.Latency == (Latency{}) {
+		return list // a shorter row would misalign the columns below it
+	}
 	for i, q := range []struct {
 		ms         float64
 		minSamples int64

@@ -25,6 +25,8 @@ func (n *Node) startAdmin(context.Context) error {
 	recorder := n.startStats()
 	firstSetup := n.newFirstSetup()
 	n.control = control.New(control.Config{
+		RecheckSessions: n.servers.recheck,
+
 		Stats: recorder, Settings: n.cfg.Host(), OutboundRecipients: n.cfg.Limits.OutboundRecipients, SendUsage: n.sendLimits.Usage,
 		Warnings: func() []admin.Finding {
 			return slices.Concat(n.scannerWarnings(), n.blocklistWarnings(), firstSetup.Warnings())

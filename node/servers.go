@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -57,6 +58,7 @@ type servers struct {
 	prober   *sessionProber  // created with the logon service
 	proxies  []netip.Prefix  // trusted webmail proxies
 	searches *search.Limiter // shared by IMAP and webmail
+	created  atomic.Bool     // the protocol servers exist
 	serving  sync.WaitGroup  // the mail servers' Serve calls
 
 	mu        sync.Mutex // guards listening, which the admin socket reads during startup
@@ -74,6 +76,7 @@ func (n *Node) startServers(context.Context) error {
 	if err := n.newServers(); err != nil {
 		return err
 	}
+	n.servers.created.Store(true)
 	n.links.ServeSessions(imapd.Service, n.servers.imap.Resume)
 	n.links.ServeSessions(pop3d.Service, n.servers.pop3.Resume)
 	n.links.ServeSessions(managesieved.Service, n.servers.sieve.Resume)
@@ -372,6 +375,9 @@ func (f *servers) shutdown(ctx context.Context) error {
 
 // recheck ends sessions whose login is no longer valid.
 func (f *servers) recheck() {
+	if !f.created.Load() { // another node may request this during startup
+		return
+	}
 	f.smtp.Recheck()
 	f.imap.Recheck()
 	f.pop3.Recheck()

@@ -116,6 +116,9 @@ type Config struct {
 	SendUsage func(context.Context, directory.Account) (admin.SendUsage, error)
 
 	Logger *slog.Logger
+
+	// RecheckSessions ends this node's sessions whose login has been revoked. It may be nil.
+	RecheckSessions func()
 }
 
 // A Server carries out administrative operations. It is safe for concurrent use.

@@ -16,6 +16,7 @@ func newSecure(s *Server) *secure.Service {
 		Self: s.cfg.Folder.ID, Directory: s.cfg.Directory, Logon: s.cfg.Logon, Source: s.cfg.Accounts, Mailboxes: s.cfg.Mailboxes,
 		Table: s.cfg.Table, Peers: s.peers, Logger: s.log, Sessions: s.Sessions, Tokens: s.Tokens,
 		ReviewScheduled: s.reviewScheduled,
+		RecheckSessions: s.cfg.RecheckSessions,
 		Explain: func(ctx context.Context, err error) string {
 			if CallerOf(ctx).Via == ViaCLI {
 				return err.Error()

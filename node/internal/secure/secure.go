@@ -52,6 +52,10 @@ type Config struct {
 	// They then remain subject to the account's directory.SendHold.
 	ReviewScheduled func(context.Context, covey.ShardID)
 
+	// RecheckSessions ends this node's revoked sessions. A relayed session would otherwise accept
+	// commands until the next background scan. It may be nil.
+	RecheckSessions func()
+
 	// Explain returns the text of an error for the caller in the context.
 	Explain func(context.Context, error) string
 }

@@ -32,7 +32,7 @@ const (
 )
 
 // A request has a node bring its directory up to date. If Account is set, the node then either lists
-// the account's settings or turns off its filters.
+// the account's settings or turns off its filters. Otherwise it ends its revoked sessions.
 type request struct {
 	Account        covey.AccountID `json:"account,omitempty"`
 	DisableFilters bool            `json:"disable_filters,omitempty"`
@@ -57,8 +57,14 @@ func (s *Service) call(ctx context.Context, node covey.NodeID, req request) (res
 }
 
 func (s *Service) serve(ctx context.Context, req request) (response, error) {
-	if err := s.dir.CatchUp(ctx); err != nil || req.Account == 0 {
+	if err := s.dir.CatchUp(ctx); err != nil {
 		return nil, err
+	}
+	if req.Account == 0 {
+		if s.cfg.RecheckSessions != nil {
+			s.cfg.RecheckSessions()
+		}
+		return nil, nil
 	}
 	a, err := s.dir.ByID(ctx, req.Account)
 	if err != nil {

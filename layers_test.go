@@ -4,6 +4,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -16,95 +17,128 @@ const module = "github.com/covey-mail/covey"
 // lower. Packages of one height are independent of each other, except at height 1.
 // A directory below another has its height unless it is named itself.
 var layers = map[string]int{
-	".":                        0,
-	"internal":                 1,
-	"storage/seglog":           2,
-	"storage":                  3,
-	"membership":               3,
-	"internal/peer":            1,
-	"placement":                3,
-	"inbound":                  3,
-	"inbound/auth":             5,
-	"inbound/spam":             5,
-	"inbound/rspamd":           5,
-	"internal/clamd":           5,
-	"replica":                  3,
-	"directory":                4,
-	"mailbox":                  4,
-	"logon":                    5,
-	"delivery":                 5,
-	"rules":                    3,
-	"sieve":                    4,
-	"sievestore":               4,
-	"outbound":                 5,
-	"outbound/mx":              4,
-	"ldapuser":                 4,
-	"sso":                      6,
-	"sqluser":                  5,
-	"account":                  5,
-	"transfer":                 5,
-	"backup":                   6,
-	"junk":                     6,
-	"migrate":                  6,
-	"submission":               6,
-	"httpd":                    6,
-	"autoconfig":               5,
-	"smtpd":                    7,
-	"imapd":                    7,
-	"pop3d":                    7,
-	"managesieved":             7,
-	"webmail":                  7,
-	"webmail/display":          5,
-	"webmail/calendar":         5,
-	"webmail/highlight":        5,
-	"webmail/unwrap":           5,
-	"webmail/vcard":            5,
-	"mta":                      7,
-	"dnsd":                     7,
-	"bench":                    7,
-	"node/admin":               7,
-	"internal/settings":        8,
-	"internal/ops":             8,
-	"node/route":               8,
-	"node/reconcile":           8,
-	"node/move":                8,
-	"node/quota":               8,
-	"node/compare":             8,
-	"node/keys":                8,
-	"node/maillog":             8,
-	"node/folder":              7,
-	"node/internal":            8,
-	"internal/audittext":       9,
-	"internal/importer":        9,
-	"node/userfile":            9,
-	"node/doctor":              9,
-	"node/stats":               9,
-	"node/acme":                9,
-	"node/rebalance":           9,
-	"node/backups":             9,
-	"node/retention":           9,
-	"node/cluster":             9,
-	"node/recovery":            9,
-	"internal/setupfile":       10,
-	"node/internal/peers":      10,
-	"node/internal/probe":      10,
-	"node/internal/stablename": 10,
-	"node/internal/dnscheck":   11,
-	"node/internal/undelete":   11,
-	"node/internal/mailcopy":   11,
-	"node/internal/secure":     11,
-	"node/internal/compaction": 11,
-	"node/internal/invite":     11,
-	"node/internal/importjob":  11,
-	"node/control":             12,
-	"node/internal/setup":      13,
-	"console/api":              13,
-	"console":                  14,
-	"node":                     15,
-	"cmd":                      16,
-	"test":                     17,
-	"internal/wire":            1,
-	"internal/durable":         1,
+	".":                           0,
+	"internal":                    1,
+	"storage/seglog":              2,
+	"storage":                     3,
+	"membership":                  3,
+	"placement":                   3,
+	"inbound":                     3,
+	"inbound/auth":                5,
+	"inbound/spam":                5,
+	"inbound/rspamd":              5,
+	"internal/service/clamd":      5,
+	"replica":                     3,
+	"directory":                   4,
+	"mailbox":                     4,
+	"logon":                       5,
+	"delivery":                    5,
+	"rules":                       3,
+	"sieve":                       4,
+	"sievestore":                  4,
+	"outbound":                    5,
+	"outbound/mx":                 4,
+	"ldapuser":                    4,
+	"sso":                         6,
+	"sqluser":                     5,
+	"account":                     5,
+	"transfer":                    5,
+	"backup":                      6,
+	"junk":                        6,
+	"migrate":                     6,
+	"submission":                  6,
+	"httpd":                       6,
+	"autoconfig":                  5,
+	"smtpd":                       7,
+	"imapd":                       7,
+	"pop3d":                       7,
+	"managesieved":                7,
+	"webmail":                     7,
+	"webmail/display":             5,
+	"webmail/calendar":            5,
+	"webmail/highlight":           5,
+	"webmail/unwrap":              5,
+	"webmail/vcard":               5,
+	"mta":                         7,
+	"dnsd":                        7,
+	"bench":                       7,
+	"node/admin":                  7,
+	"internal/admin/settings":     8,
+	"internal/admin/ops":          8,
+	"node/route":                  8,
+	"node/reconcile":              8,
+	"node/move":                   8,
+	"node/quota":                  8,
+	"node/compare":                8,
+	"node/keys":                   8,
+	"node/maillog":                8,
+	"node/folder":                 7,
+	"node/internal":               8,
+	"internal/admin/audittext":    9,
+	"cmd/covey/internal/importer": 9,
+	"node/userfile":               9,
+	"node/doctor":                 9,
+	"node/stats":                  9,
+	"node/acme":                   9,
+	"node/rebalance":              9,
+	"node/backups":                9,
+	"node/retention":              9,
+	"node/cluster":                9,
+	"node/recovery":               9,
+	"internal/admin/setupfile":    10,
+	"node/internal/peers":         10,
+	"node/internal/probe":         10,
+	"node/internal/stablename":    10,
+	"node/internal/dnscheck":      11,
+	"node/internal/undelete":      11,
+	"node/internal/mailcopy":      11,
+	"node/internal/secure":        11,
+	"node/internal/compaction":    11,
+	"node/internal/invite":        11,
+	"node/internal/importjob":     11,
+	"node/control":                12,
+	"node/internal/setup":         13,
+	"console/api":                 13,
+	"console":                     14,
+	"node":                        15,
+	"cmd":                         16,
+	"test":                        17,
+}
+
+// internalGroups gives the range of heights for each group of packages in internal. Every other
+// package there is a leaf: it has height 1, and imports only other leaves and the root package.
+var internalGroups = map[string]struct{ lowest, highest int }{
+	"service": {5, 6},  // built on the mail services, and below the front ends
+	"admin":   {8, 11}, // built on node/admin, and shared by the node, the console and the CLI
+}
+
+func TestInternalShowsItsLayers(t *testing.T) {
+	checked := make(map[string]bool)
+	eachGoFile(t, func(path string) {
+		pkg := filepath.Dir(path)
+		rest, internal := strings.CutPrefix(pkg, "internal/")
+		if !internal || checked[pkg] {
+			return
+		}
+		checked[pkg] = true
+		_, height, _ := layerOf(pkg)
+		name, _, _ := strings.Cut(rest, "/")
+		group, grouped := internalGroups[name]
+		switch {
+		case !grouped && height != 1:
+			t.Errorf("%s is not a leaf: move it to internal/service, to internal/admin, or next to its only user", pkg)
+		case grouped && (height < group.lowest || height > group.highest):
+			t.Errorf("%s has height %d: give it one from %d to %d in layers_test.go", pkg, height, group.lowest, group.highest)
+		}
+	})
+}
+
+func TestLayersExist(t *testing.T) {
+	for dir := range layers {
+		if _, err := os.Stat(dir); err != nil {
+			t.Errorf("remove the layer of %s: %v", dir, err)
+		}
+	}
 }
 
 // forbidden are edges that the heights allow and the design does not.

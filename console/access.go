@@ -2,7 +2,7 @@ package console
 
 import (
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory/password"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/bytesize"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/audittext"
+	"github.com/covey-mail/covey/internal/admin/audittext"
 	"github.com/covey-mail/covey/internal/bytesize"
 	"github.com/covey-mail/covey/node/control"
 )

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/covey-mail/covey/directory/password"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/userfile"
 )

@@ -5,7 +5,7 @@ package console
 import (
 	"strings"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/listfile"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -3,7 +3,7 @@ package console
 import (
 	"slices"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

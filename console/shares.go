@@ -1,7 +1,7 @@
 package console
 
 import (
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/settings"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/node/admin"
 )
 

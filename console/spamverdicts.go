@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/fixedtext"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

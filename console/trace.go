@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/fixedtext"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage/seglog"
 )

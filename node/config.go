@@ -14,8 +14,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/dnsd"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/internal/hostport"
-	"github.com/covey-mail/covey/internal/settings"
 )
 
 // Config is the configuration of one node. The toml tags are the keys of the configuration file,

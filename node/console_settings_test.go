@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/settings"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/node/admin"
 )
 

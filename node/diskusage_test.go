@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/forecast"

@@ -18,7 +18,7 @@ import (
 
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/transfer"
 )

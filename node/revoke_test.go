@@ -14,7 +14,7 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/node/admin"

@@ -19,7 +19,7 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/ldapstub"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/node/admin"

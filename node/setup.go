@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/covey-mail/covey/internal/settings"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/node/backups"
 	"github.com/covey-mail/covey/node/internal/setup"
 )

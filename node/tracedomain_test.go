@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )

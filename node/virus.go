@@ -5,7 +5,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/inbound"
-	"github.com/covey-mail/covey/internal/clamd"
+	"github.com/covey-mail/covey/internal/service/clamd"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

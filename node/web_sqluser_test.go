@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey/directory/directorytest"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

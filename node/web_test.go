@@ -17,7 +17,7 @@ import (
 	"golang.org/x/net/html"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/replica"

@@ -8,8 +8,8 @@ import (
 
 	core "github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/listfile"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/backups"
 )

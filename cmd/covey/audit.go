@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/covey-mail/covey/internal/audittext"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/audittext"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/covey-mail/covey/backup"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/backups"
 	"github.com/covey-mail/covey/node/folder"

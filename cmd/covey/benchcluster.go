@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/ctxtime"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/userfile"

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/covey-mail/covey/internal/settings"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/node/admin"
 )
 

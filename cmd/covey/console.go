@@ -7,8 +7,8 @@ import (
 	"net/netip"
 	"strconv"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/hostport"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )

@@ -18,8 +18,8 @@ import (
 
 	"github.com/emersion/go-smtp"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/doctor"

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/covey-mail/covey/directory/password"
-	"github.com/covey-mail/covey/internal/settings"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/userfile"
 )

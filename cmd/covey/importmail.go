@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/importer"
+	"github.com/covey-mail/covey/cmd/covey/internal/importer"
 	"github.com/covey-mail/covey/internal/listfile"
 	"github.com/covey-mail/covey/migrate/imapsource"
 	"github.com/covey-mail/covey/migrate/maildir"

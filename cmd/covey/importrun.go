@@ -13,9 +13,9 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"github.com/covey-mail/covey/cmd/covey/internal/importer"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/bytesize"
-	"github.com/covey-mail/covey/internal/importer"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/migrate"
 	"github.com/covey-mail/covey/node/admin"
 )

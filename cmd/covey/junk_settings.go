@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/covey-mail/covey/internal/settings"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/sso"
 )

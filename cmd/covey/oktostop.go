@@ -10,8 +10,8 @@ import (
 
 	core "github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/cmd/covey/internal/quorum"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/ctxtime"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"

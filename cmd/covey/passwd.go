@@ -10,8 +10,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/covey-mail/covey/directory/password"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/listfile"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/backup/s3"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/backups"
 )

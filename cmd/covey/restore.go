@@ -13,8 +13,8 @@ import (
 
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/backup/restore"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/ctxtime"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"

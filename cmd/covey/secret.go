@@ -9,8 +9,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/node/admin"
 )

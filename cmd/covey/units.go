@@ -3,8 +3,8 @@ package main
 import (
 	"reflect"
 
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/internal/bytesize"
-	"github.com/covey-mail/covey/internal/settings"
 	"github.com/covey-mail/covey/node"
 )
 

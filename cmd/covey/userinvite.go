@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/userfile"
 )

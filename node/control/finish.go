@@ -7,8 +7,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/ctxtime"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -3,7 +3,7 @@ package control
 import (
 	"context"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/importjob"
 	"github.com/covey-mail/covey/node/userfile"

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 )

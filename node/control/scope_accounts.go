@@ -12,7 +12,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/settings"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
-	"github.com/covey-mail/covey/internal/settings"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/outbound/replies"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/internal/bytesize"
-	"github.com/covey-mail/covey/internal/clamd"
+	"github.com/covey-mail/covey/internal/service/clamd"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/virus"
 	"github.com/covey-mail/covey/node/admin"

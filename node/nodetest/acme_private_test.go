@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/hostport"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/testenv/acmeca"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/servertest"

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/hostport"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/testenv/acmeca"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/servertest"

@@ -18,7 +18,7 @@ import (
 	"github.com/emersion/go-msgauth/dkim"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"

@@ -27,8 +27,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/internal/testenv/simnet"

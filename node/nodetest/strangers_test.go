@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/admin"

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/ctxtime"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"
 	"github.com/covey-mail/covey/node"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/history"
 	"github.com/covey-mail/covey/node/admin"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
 )

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
 )

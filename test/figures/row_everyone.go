@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"

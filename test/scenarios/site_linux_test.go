@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"

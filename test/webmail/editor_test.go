@@ -22,8 +22,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/compose"
-	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )

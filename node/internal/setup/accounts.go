@@ -10,9 +10,9 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/password"
-	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/settings"
-	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settings"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
 )

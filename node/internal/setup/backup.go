@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/backup"
-	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/backups"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/setupfile"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
 )

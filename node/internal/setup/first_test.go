@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey/backup"
-	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"

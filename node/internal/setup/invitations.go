@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 	"github.com/covey-mail/covey/node/internal/invite"

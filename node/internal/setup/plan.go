@@ -8,9 +8,9 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/autoconfig"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/internal/dryrun"
-	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/setupfile"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/covey-mail/covey/internal/ops"
-	"github.com/covey-mail/covey/internal/settings"
-	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settings"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/settings"
-	"github.com/covey-mail/covey/internal/setupfile"
+	"github.com/covey-mail/covey/internal/admin/settings"
+	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/backups"
 	"github.com/covey-mail/covey/node/control"

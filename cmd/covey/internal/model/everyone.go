@@ -2,7 +2,7 @@ package model
 
 import (
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"
 	"github.com/covey-mail/covey/internal/testenv/servertest"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2/unstable"
 
-	"github.com/covey-mail/covey/internal/settings"
+	"github.com/covey-mail/covey/internal/admin/settings"
 )
 
 // A table reads the keys of a TOML table, and records the problems with them.

@@ -64,7 +64,7 @@ func TestFrontEndsOfferEveryOperation(t *testing.T) {
 		name string
 		bit  int
 		uses map[string]bool
-	}{{"API", api, uses(t, "../../console/api")}, {"console", console, uses(t, "../../console")}}
+	}{{"API", api, uses(t, "../../../console/api")}, {"console", console, uses(t, "../../../console")}}
 	inspect(t, ".", func(n ast.Node) {
 		spec, ok := n.(*ast.ValueSpec)
 		if !ok {

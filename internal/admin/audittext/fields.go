@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/backup"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/internal/bytesize"
-	"github.com/covey-mail/covey/internal/settings"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 

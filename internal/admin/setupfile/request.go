@@ -3,7 +3,7 @@ package setupfile
 import (
 	"fmt"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 )
 
 // Apply applies a Document. It exists only on the admin socket, and makes its changes by running other

@@ -10,8 +10,8 @@ import (
 
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/backup/s3"
+	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/internal/listfile"
-	"github.com/covey-mail/covey/internal/settings"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/backups"
 )

@@ -114,10 +114,10 @@ func TestLevel(t *testing.T) {
 
 var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/settings.md")
 
-const regenerate = "go test ./internal/settings -run TestReference -rewrite"
+const regenerate = "go test ./internal/admin/settings -run TestReference -rewrite"
 
 func TestReferenceIsCurrent(t *testing.T) {
-	const path = "../../docs/reference/settings.md"
+	const path = "../../../docs/reference/settings.md"
 	want := "<!-- Generated from the code. Do not edit; run: " + regenerate + ` -->
 
 # Settings

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ops"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/migrate"
 	"github.com/covey-mail/covey/node/admin"

@@ -35,9 +35,14 @@ type Config struct {
 
 // A Checker implements inbound.Check.
 type Checker struct {
-	resolver      *mx.Resolver
-	timeout       time.Duration
-	blocklists    *blocklists
+	resolver   *mx.Resolver
+	timeout    time.Duration
+	blocklists *blocklists
+	settings   *settings // a pointer, so that Checker stays comparable
+}
+
+// settings holds the functions of Config.
+type settings struct {
 	signals       func() bool
 	local, exempt func(domain string) bool
 }
@@ -52,7 +57,7 @@ func New(cfg Config) *Checker {
 		cfg.Exempt = none
 	}
 	return &Checker{
-		signals: cfg.Signals, local: cfg.Local, exempt: cfg.Exempt,
+		settings: &settings{signals: cfg.Signals, local: cfg.Local, exempt: cfg.Exempt},
 		resolver: cfg.Resolver, timeout: cmp.Or(cfg.Timeout, inbound.DefaultTimeout),
 		blocklists: newBlocklists(cfg.Blocklists, cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))),
 	}
@@ -91,7 +96,8 @@ func (c *Checker) Begin(ctx context.Context, e *inbound.Envelope) inbound.Scan {
 	client, helo, from := e.Client, e.Helo, e.From
 	s.start(&s.lookups, func(q *querier) { s.spf = checkSPF(q, client, helo, from) })
 	s.start(&s.lookups, func(q *querier) { s.iprev = checkIPRev(q, client) })
-	if s.signals = c.signals != nil && c.signals(); s.signals {
+	s.signals = c.settings.signals != nil && c.settings.signals()
+	if s.signals {
 		s.start(&s.lookups, func(q *querier) { s.facts = c.lookUpEnvelope(q, client, helo, from.Domain) })
 	}
 	for i := range s.listed {

@@ -8,11 +8,11 @@ import (
 
 // forwarder returns the exempt domain for which SPF or DKIM passed, or "".
 func (c *Checker) forwarder(v *inbound.Verdict) string {
-	if v.SPF.Result == inbound.Pass && c.exempt(v.SPF.Domain) {
+	if v.SPF.Result == inbound.Pass && c.settings.exempt(v.SPF.Domain) {
 		return v.SPF.Domain
 	}
 	for _, sig := range v.DKIM {
-		if sig.Result == inbound.Pass && c.exempt(sig.Domain) {
+		if sig.Result == inbound.Pass && c.settings.exempt(sig.Domain) {
 			return sig.Domain
 		}
 	}

@@ -65,7 +65,7 @@ type envelopeFacts struct {
 }
 
 func (c *Checker) lookUpEnvelope(q *querier, client netip.Addr, helo, domain string) (f envelopeFacts) {
-	if name, err := mx.ASCII(helo); err == nil && c.local(name) {
+	if name, err := mx.ASCII(helo); err == nil && c.settings.local(name) {
 		a, ok := q.lookup(name, addressType(client))
 		f.forgedHelo = ok && !slices.Contains(a.Addrs(), client)
 	}
@@ -81,7 +81,7 @@ var sharedAddresses = netip.MustParsePrefix("100.64.0.0/10")
 
 // addSignals adds the signals to a verdict that has the results of authentication.
 func (s *scan) addSignals(v *inbound.Verdict) {
-	e := evidence{Envelope: s.buffer.envelope, envelopeFacts: s.facts, v: v, local: s.c.local}
+	e := evidence{Envelope: s.buffer.envelope, envelopeFacts: s.facts, v: v, local: s.c.settings.local}
 	e.external = !e.Client.IsPrivate() && !e.Client.IsLinkLocalUnicast() && !sharedAddresses.Contains(e.Client)
 	e.unverified = !v.Authenticated && v.SPF.Result != inbound.TempError && v.DMARC.Result != inbound.TempError && !e.hasSignature(inbound.TempError)
 	var topics []topic

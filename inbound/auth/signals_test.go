@@ -17,8 +17,8 @@ import (
 func TestSignals(t *testing.T) {
 	r := newRig(t)
 	on := true
-	r.checker.signals = func() bool { return on }
-	r.checker.local = func(domain string) bool { return domain == "our.test" }
+	r.checker.settings.signals = func() bool { return on }
+	r.checker.settings.local = func(domain string) bool { return domain == "our.test" }
 	r.txt("our.test", "v=spf1 ip4:192.0.2.1 -all")
 	r.txt("firm.test", "v=spf1 ip4:192.0.2.1 ip4:192.0.2.9 -all")
 	r.txt("soft.test", "v=spf1 ~all")
@@ -94,7 +94,7 @@ func TestSignals(t *testing.T) {
 
 func TestForwardersAndLists(t *testing.T) {
 	r := newBank(t)
-	r.checker.exempt = func(domain string) bool { return domain == "relay.test" }
+	r.checker.settings.exempt = func(domain string) bool { return domain == "relay.test" }
 	r.txt("relay.test", "v=spf1 ip4:198.51.100.9 -all")
 	r.publishKey("relay.test")
 	r.publishKey("lists.test")
@@ -159,3 +159,6 @@ func TestAtSignInName(t *testing.T) {
 		}
 	}
 }
+
+// Callers may compare Checkers, so this must compile.
+var _ map[Checker]bool

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// sources maps the directory of a package to its declarations.
+type sources map[string]string
+
+func loadSources(t *testing.T, packages sources) api {
+	t.Helper()
+	tree := fstest.MapFS{"go.mod": {Data: []byte("module m\ngo 1.26\n")}}
+	for dir, declarations := range packages {
+		tree[dir+"/p.go"] = &fstest.MapFile{Data: []byte("package p; " + declarations)}
+	}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, tree); err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := load(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return loaded
+}
+
+func TestIncompatibleChanges(t *testing.T) {
+	const (
+		plain = "type T struct{ A int }; func (T) M() {}"
+		user  = `import a "m/a"; func F(a.T) {}`
+		alias = `import x "m/internal/x"; type T = x.`
+	)
+	for _, c := range []struct {
+		name              string
+		released, current sources
+		want              string // empty if compatible
+	}{
+		{"addition", sources{"a": ""}, sources{"a": plain, "b": ""}, ""},
+		{"internal package removed", sources{"a": "", "a/internal": plain}, sources{"a": ""}, ""},
+		{"internal package moved", sources{"a": `import "m/internal/p"; func F(p.T) {}`, "internal/p": plain}, sources{"a": `import "m/internal/x/p"; func F(p.T) {}`, "internal/x/p": plain}, ""},
+		{"package removed", sources{"a": "", "b": ""}, sources{"a": ""}, "m/b: package removed"},
+		{"interface method", sources{"a": "type I interface{}"}, sources{"a": "type I interface{ M() }"}, "I.M: added"},
+		{"not comparable", sources{"a": "type T struct{}"}, sources{"a": "type T struct{ f func() }"}, "comparable"},
+		{"new level", sources{"directory": "const Level, FormatVersion = 1, 1"}, sources{"directory": "const Level, FormatVersion = 2, 2"}, ""},
+		{"other constant", sources{"directory": "const LevelKeys = 1"}, sources{"directory": "const LevelKeys = 2"}, "value changed"},
+		{"moved and renamed", sources{"a": plain, "b": user}, sources{"a": alias + "U", "b": user, "internal/x": strings.ReplaceAll(plain, "T", "U")}, ""},
+		{"moved without a field", sources{"a": plain}, sources{"a": alias + "T", "internal/x": "type T struct{}; func (T) M() {}"}, "T.A: removed"},
+		{"moved without a method", sources{"a": plain}, sources{"a": alias + "T", "internal/x": "type T struct{ A int }"}, "T.M: removed"},
+		{"changed behind a released alias", sources{"a": alias + "T", "internal/x": plain}, sources{"a": alias + "T", "internal/x": "type T struct{}"}, "T.A: removed"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			changes := incompatibleChanges(loadSources(t, c.released), loadSources(t, c.current))
+			got := strings.Join(changes, "\n")
+			unexpected := c.want == "" && got != ""
+			if unexpected || !strings.Contains(got, c.want) {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}

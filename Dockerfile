@@ -7,6 +7,7 @@ ENV CGO_ENABLED=0
 WORKDIR /src
 COPY . .
 RUN go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/ ./cmd/covey ./cmd/covey-deliver && mkdir -m 0700 /out/data
+RUN go run -trimpath ./cmd/internal/notices ./cmd/covey ./cmd/covey-deliver >/out/THIRD-PARTY-NOTICES
 # The binary falls back to its own root certificates only if the image has none at all. With these, a
 # private authority can be mounted into /etc/ssl/certs without hiding the public ones.
 RUN mkdir /out/certs && if [ -f /etc/ssl/certs/ca-certificates.crt ]; then cp /etc/ssl/certs/ca-certificates.crt /out/certs/; fi
@@ -16,6 +17,7 @@ COPY --from=build /out/covey /covey
 COPY --from=build /out/certs /etc/ssl/certs
 # The delivery agent is a static binary that can be copied into an MTA's image.
 COPY --from=build /out/covey-deliver /covey-deliver
+COPY --from=build /out/THIRD-PARTY-NOTICES /usr/share/doc/covey/THIRD-PARTY-NOTICES
 COPY --from=build --chown=65532:65532 /out/data /var/lib/covey
 # Mount points for the cluster secret and for backups. A new volume takes their owner.
 COPY --from=build --chown=65532:65532 /out/data /secret

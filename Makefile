@@ -2,11 +2,12 @@
 # make nightly runs those in full, and everything else that needs no Docker.
 export CGO_ENABLED ?= 0
 
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+# The default abbreviation depends on the size of the clone, which a release must not.
+VERSION := $(shell git describe --abbrev=12 --tags --always --dirty 2>/dev/null || echo dev)
 FUZZTIME ?= 5s
 ROUNDS ?= 20
 
-.PHONY: build test race race-servers race-compile check fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests scenarios scenarios-long pods pods-long chart cover model faulty-imports containers packages powercut chaos outgrow mutants nightly
+.PHONY: build test race race-servers race-compile check apidiff govulncheck fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests scenarios scenarios-long pods pods-long chart cover model faulty-imports containers packages release powercut chaos outgrow mutants nightly
 
 build:
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o . ./cmd/covey ./cmd/covey-deliver ./cmd/covey-paper-agent
@@ -32,12 +33,21 @@ race-servers:
 race-compile:
 	CGO_ENABLED=1 go list $(RACE_FLAGS) -export -test -deps $(SERVERS) >/dev/null
 
-check:
+check: apidiff
 	@test -z "$$(gofmt -l .)" || { echo 'gofmt these:'; gofmt -l .; exit 1; }
 	go mod tidy -diff
 	go vet ./...
 	go tool staticcheck ./...
 	go test -count=1 .
+
+# Fails if the Go API is incompatible with that of the last release.
+RELEASED ?= b97f8a6
+apidiff:
+	.ci/apidiff $(RELEASED)
+
+# Needs access to vuln.go.dev, so only the hosted workflow runs it.
+govulncheck:
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
 fuzz:
 	.ci/fuzz $(FUZZTIME)
@@ -125,6 +135,10 @@ ARCHES ?= amd64 arm64
 DIST ?= dist
 packages:
 	set -e; for arch in $(ARCHES); do deploy/package/build $(VERSION) $$arch $(abspath $(DIST)); done
+
+# The same files, but reproducible and with checksums. See docs/internals/releasing.md.
+release:
+	deploy/package/release $(VERSION) $(abspath $(DIST)) $(ARCHES)
 
 # Needs a Docker engine and root: follows docs/guides/containers.md in the compose cluster. The image
 # is built in one that test/containers/builder.sh creates.

@@ -1,13 +1,9 @@
 package containers
 
 import (
-	"strconv"
 	"strings"
 	"testing"
 )
-
-// maxImageSize is just above the image's size on amd64, so that growth is noticed.
-const maxImageSize = 66 << 20
 
 // The compose file forms a cluster by itself, under the restrictions of the StatefulSet. Mail keeps
 // flowing while one container is killed and while another is stopped, and both come back.
@@ -15,9 +11,9 @@ func TestComposeUp(t *testing.T) {
 	c := newCluster(t)
 	c.follow("docker compose up -d --build")
 	c.awaitSettled()
-	size, err := strconv.Atoi(strings.TrimSpace(must(t, "", "docker", "image", "inspect", "-f", "{{.Size}}", "covey")))
-	if t.Logf("the image has %.1f MiB", float64(size)/(1<<20)); err != nil || size > maxImageSize {
-		t.Errorf("the image has %d bytes (%v), want at most %d", size, err, maxImageSize)
+	notices := must(t, "", "docker", "cp", c.container("node1")+":/usr/share/doc/covey/THIRD-PARTY-NOTICES", "-")
+	if !strings.Contains(notices, "go.etcd.io/raft") {
+		t.Error("the image's third-party notices do not list the modules")
 	}
 	for _, service := range append(nodes(), "secret", "password") {
 		const format = "user={{.Config.User}} read-only={{.HostConfig.ReadonlyRootfs}} drop={{.HostConfig.CapDrop}} tmpfs={{len .HostConfig.Tmpfs}}"

@@ -4,6 +4,7 @@
 package packages
 
 import (
+	"debug/buildinfo"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,9 @@ import (
 	"strings"
 	"testing"
 )
+
+// maxImageSize leaves about 3% for growth on amd64. See "Size" in docs/internals/releasing.md.
+const maxImageSize = 68 << 20
 
 // command runs a program, which must succeed, and returns what it printed.
 func command(t *testing.T, name string, args ...string) string {
@@ -39,11 +43,15 @@ func TestPackages(t *testing.T) {
 	t.Run("tar.gz", func(t *testing.T) {
 		holds(t, command(t, "tar", "-tzf", built("*.tar.gz")), "/covey\n", "/covey-deliver\n", "/covey.8\n", "/covey.toml\n", "/covey.service\n", "/completion.fish\n")
 	})
+	unpacked := t.TempDir()
+	command(t, "tar", "-xzf", built("*.tar.gz"), "-C", unpacked, "--strip-components=1")
+	t.Run("image size", func(t *testing.T) { checkImageSize(t, unpacked) })
+	t.Run("notices", func(t *testing.T) { checkNotices(t, unpacked) })
 	t.Run("rpm", func(t *testing.T) {
 		if _, err := exec.LookPath("rpm"); err != nil {
 			t.Skip("rpm is not installed")
 		}
-		holds(t, command(t, "rpm", "-qpl", built("*.rpm")), "/usr/bin/covey\n", "/usr/bin/covey-deliver\n", "/usr/lib/systemd/system/covey.service\n", "/usr/share/zsh/site-functions/_covey\n")
+		holds(t, command(t, "rpm", "-qpl", built("*.rpm")), "/usr/bin/covey\n", "/usr/bin/covey-deliver\n", "/usr/lib/systemd/system/covey.service\n", "/usr/share/zsh/site-functions/_covey\n", "/THIRD-PARTY-NOTICES\n")
 	})
 	t.Run("deb", func(t *testing.T) {
 		if _, err := exec.LookPath("dpkg"); err != nil || os.Getuid() != 0 {
@@ -55,6 +63,41 @@ func TestPackages(t *testing.T) {
 		}
 		t.Log(command(t, "unshare", "--mount", "--pid", "--net", "--fork", "--kill-child", "bash", script, t.TempDir(), built("*.deb")))
 	})
+}
+
+// checkImageSize adds up the files that the Dockerfile copies, so it needs no Docker engine.
+func checkImageSize(t *testing.T, dir string) {
+	size := int64(256 << 10) // the builder's root certificates
+	for _, name := range []string{"covey", "covey-deliver", "THIRD-PARTY-NOTICES"} {
+		info, err := os.Stat(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		size += info.Size()
+	}
+	t.Logf("the image's files take %.1f MiB", float64(size)/(1<<20))
+	if size > maxImageSize {
+		t.Errorf("got %d bytes, want at most %d", size, maxImageSize)
+	}
+}
+
+// checkNotices compares the notices with the linker's list of modules, which their generator does not use.
+func checkNotices(t *testing.T, dir string) {
+	notices, err := os.ReadFile(filepath.Join(dir, "THIRD-PARTY-NOTICES"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, program := range []string{"covey", "covey-deliver"} {
+		info, err := buildinfo.ReadFile(filepath.Join(dir, program))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, module := range info.Deps {
+			if !strings.Contains(string(notices), "\n"+module.Path+"@"+module.Version+"\n") {
+				t.Errorf("%s links %s, which the notices do not list", program, module.Path)
+			}
+		}
+	}
 }
 
 func holds(t *testing.T, list string, names ...string) {

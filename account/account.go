@@ -13,8 +13,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/mailbox"
 )
 
@@ -40,7 +40,7 @@ func New(cfg Config, a directory.Account, mail *mailbox.Account) *User {
 }
 
 // ErrUpgrading means that a record cannot be stored until every node runs a version that supports it.
-var ErrUpgrading = covey.Errorf(covey.Unavailable, "not available until all nodes are upgraded")
+var ErrUpgrading = feature.ErrUpgrading
 
 // RequireLevel returns ErrUpgrading if the cluster has not reached the given level.
 func (u *User) RequireLevel(level uint32) error {

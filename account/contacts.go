@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/storage"
@@ -147,7 +147,7 @@ func (u *User) SaveContact(ctx context.Context, c Contact) error {
 // PutContacts stores contacts in batches and returns how many it stored, even after an error. It
 // does not enforce MaxContacts; Import.Add does.
 func (u *User) PutContacts(ctx context.Context, list []Contact) (stored int, err error) {
-	if err := u.RequireLevel(directory.LevelWriting); err != nil {
+	if err := feature.Contacts.Require(u.cfg.Directory.Level()); err != nil {
 		return 0, err
 	}
 	for batch := range slices.Chunk(list, contactBatchSize) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/uidset"
@@ -30,14 +30,14 @@ func (u *User) Filters(ctx context.Context) (rules.Set, uint64, error) {
 // SetFilters replaces the user's filters. It returns covey.Conflict if they have changed since
 // Filters returned the given version.
 func (u *User) SetFilters(ctx context.Context, set rules.Set, version uint64) error {
-	level := uint32(directory.LevelFilters)
+	needed := feature.Filters
 	switch {
 	case set.UsesBodyOrNot():
-		level = directory.LevelPeople
+		needed = feature.BodyFilters
 	case set.Extended():
-		level = directory.LevelTeam
+		needed = feature.ExtendedFilters
 	}
-	if err := u.RequireLevel(level); err != nil {
+	if err := needed.Require(u.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	b, err := set.Encode()
@@ -194,7 +194,7 @@ func (u *User) Vacation(ctx context.Context) (rules.Vacation, error) {
 // SetVacation stores the vacation reply, or deletes it if it is off and empty. A change does not reset
 // the one-week interval between replies to the same sender.
 func (u *User) SetVacation(ctx context.Context, v rules.Vacation) error {
-	if err := u.RequireLevel(directory.LevelFilters); err != nil {
+	if err := feature.Filters.Require(u.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	b, err := v.Encode()

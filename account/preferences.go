@@ -12,8 +12,8 @@ import (
 	"unicode"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/storage"
 )
@@ -174,7 +174,7 @@ func (u *User) Preferences() Preferences {
 // UpdatePreferences passes the current preferences to the change function, then validates and
 // stores the result. If another request updates them first, it calls the function again.
 func (u *User) UpdatePreferences(ctx context.Context, change func(*Preferences)) error {
-	if err := u.RequireLevel(directory.LevelSettings); err != nil {
+	if err := feature.Preferences.Require(u.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/sieve"
 	"github.com/covey-mail/covey/sievestore"
 	"github.com/covey-mail/covey/storage"
@@ -17,7 +17,7 @@ const maxScriptAttempts = 50
 
 // SieveExtensions returns the extensions that scripts may require at a cluster level.
 func SieveExtensions(level uint32) string {
-	if level < directory.LevelReject {
+	if !feature.SieveReject.On(level) {
 		return sieve.BaseExtensions
 	}
 	return sieve.Extensions
@@ -105,7 +105,7 @@ func (r localRecords) Record(_ covey.AccountID, kind storage.RecordKind, key str
 }
 
 func (u *User) changeScripts(ctx context.Context, plan func(sievestore.Catalog) ([]storage.RecordChange, error)) error {
-	if err := u.RequireLevel(directory.LevelTeam); err != nil {
+	if err := feature.Sieve.Require(u.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	return u.withScripts(ctx, func(c sievestore.Catalog) error {

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -141,8 +141,8 @@ func (u *User) planFormatting(ctx context.Context, byKey map[string]Signature) (
 	if grows && total > maxFormatting {
 		return nil, covey.Errorf(covey.TooBig, "%w", covey.Boundf("The signatures in a mailbox can use at most %d MB together. Use a smaller logo.", maxFormatting>>20))
 	}
-	if grows && u.cfg.Directory.Level() < directory.LevelPeople { // an earlier version would send a message without its logo
-		return nil, ErrUpgrading
+	if grows && !feature.FormattedSignatures.On(u.cfg.Directory.Level()) { // an earlier version would send a message without its logo
+		return nil, feature.FormattedSignatures.Err()
 	}
 	return commands, nil
 }

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/storage"
 )
@@ -144,7 +144,7 @@ func (u *User) SetSignatures(ctx context.Context, addresses []covey.Address, own
 	if len(changes) == 0 {
 		return nil
 	}
-	if err := u.RequireLevel(directory.LevelSettings); err != nil {
+	if err := feature.Preferences.Require(u.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	return u.mail.ChangeRecords(ctx, changes...)
@@ -156,7 +156,7 @@ func (u *User) SetDelegateSignature(ctx context.Context, s *Signature) error {
 	if u.account.Delegate == nil {
 		return covey.Errorf(covey.Invalid, "set signature: not a shared mailbox")
 	}
-	if err := u.RequireLevel(directory.LevelPeople); err != nil {
+	if err := feature.DelegateSignatures.Require(u.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	key := delegateKey(u.account.Delegate.ID)

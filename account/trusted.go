@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -54,7 +54,7 @@ func (u *User) Distrust(ctx context.Context, address string) error {
 }
 
 func (u *User) changeTrust(ctx context.Context, op storage.RecordOp, address string) error {
-	if err := u.RequireLevel(directory.LevelSettings); err != nil {
+	if err := feature.Preferences.Require(u.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	key := trustKey(address)

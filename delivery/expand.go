@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/srs"
 	"github.com/covey-mail/covey/storage"
@@ -56,7 +57,7 @@ type route struct {
 
 // forwards reports whether all nodes support forwarding and lists.
 func (s *Service) forwards() bool {
-	return s.cfg.Forward != nil && s.cfg.Forward.Directory.Level() >= directory.LevelInbound
+	return s.cfg.Forward != nil && feature.Forwarding.On(s.cfg.Forward.Directory.Level())
 }
 
 // expand resolves a local recipient, without checking that it can receive mail now.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/srs"
 	"github.com/covey-mail/covey/storage"
 )
@@ -18,7 +19,7 @@ import (
 
 // recordsOwners reports whether all nodes support storage.Resolution and Forward.SenderAccount.
 func (s *Service) recordsOwners() bool {
-	return s.cfg.Forward != nil && s.cfg.Forward.Directory.Level() >= directory.LevelOwners
+	return s.cfg.Forward != nil && feature.AccountReferences.On(s.cfg.Forward.Directory.Level())
 }
 
 // account returns an account even if it has been removed, as long as its mail is kept. It returns

@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/srs"
 	"github.com/covey-mail/covey/storage"
@@ -51,7 +52,7 @@ func (d Redirector) Addressee(ctx context.Context, r Redirect) (storage.Addresse
 	f := storage.Forward{Via: owner.Address.String(), Account: owner.ID}
 	if report.Decision.SenderVerified {
 		f.Sender = storage.SenderVerified
-		if list, _ := d.Directory.Known(r.Sender); len(list) == 1 && d.Directory.Level() >= directory.LevelOwners {
+		if list, _ := d.Directory.Known(r.Sender); len(list) == 1 && feature.AccountReferences.On(d.Directory.Level()) {
 			f.SenderAccount = list[0].ID
 		}
 	}
@@ -80,7 +81,7 @@ func (d Redirector) Addressee(ctx context.Context, r Redirect) (storage.Addresse
 // out to keep the command small: if one of them cannot accept the message, it waits by its ID anyway.
 func (d Redirector) resolution(ctx context.Context, to covey.Address) *storage.Resolution {
 	x, err := d.Directory.Members(ctx, to)
-	if err != nil || len(x.Accounts) != 1 || len(x.External) > 0 || d.Directory.Level() < directory.LevelOwners {
+	if err != nil || len(x.Accounts) != 1 || len(x.External) > 0 || !feature.AccountReferences.On(d.Directory.Level()) {
 		return nil
 	}
 	return resolutionOf(x)

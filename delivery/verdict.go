@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -57,7 +57,7 @@ func withFields(prefix, fields []byte) []byte {
 // queueEntry returns the command that queues a message for the shards that could not store it. It
 // reports false if the message must not be queued.
 func (s *Service) queueEntry(e Envelope, p *plan, cmd *storage.Deliver) (storage.Enqueue, bool) {
-	originals := s.cfg.Forward != nil && s.cfg.Forward.Directory.Level() >= directory.LevelTeam
+	originals := s.cfg.Forward != nil && feature.Sieve.On(s.cfg.Forward.Directory.Level())
 	q := storage.Enqueue{ID: cmd.ID, Time: cmd.Time, Hash: cmd.Hash, Sender: p.from, Rest: p.remaining(e.Recipients, originals)}
 	if p.verdict == nil || s.cfg.QueueKeepsVerdict == nil || s.cfg.QueueKeepsVerdict() {
 		q.Fields = p.fields

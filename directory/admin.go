@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory/password"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // Found creates a new cluster ("found" as in "founder"); see the Found command. It fills in the
@@ -217,7 +218,7 @@ func (s *Service) changeAliasOrUndo(ctx context.Context, old, a Alias, c Command
 	var undo Command = RemoveAlias{Address: a.Address}
 	if len(old.Targets) > 0 && old.Origin == FromCovey {
 		undo = SetAlias{Address: a.Address, Targets: old.Targets, Mode: ReplaceAlias}
-		if s.Level() >= LevelInbound {
+		if feature.ExtendedAliases.On(s.Level()) {
 			undo = EditAlias{Address: a.Address, Edit: ReplaceTargets, Targets: old.Targets, Set: old.Options, Clear: allAliasOptions}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -169,10 +170,6 @@ func (c EditAlias) apply(s *State) (any, error) {
 	return nil, s.putSenders(a.Address, senders)
 }
 
-// errUpgradeForForwarding is returned while some nodes do not support LevelInbound.
-var errUpgradeForForwarding = covey.Errorf(covey.Unavailable,
-	"forwarding, domain aliases, and large or restricted aliases need a newer version of Covey on all nodes; finish the upgrade first")
-
 // EditAlias creates or changes an alias; see the EditAlias command. It returns Limit in the same
 // cases as AddAlias.
 func (s *Service) EditAlias(ctx context.Context, c EditAlias) error {
@@ -197,13 +194,13 @@ func (s *Service) EditAlias(ctx context.Context, c EditAlias) error {
 			s.prefetch(ctx, c.Senders[i])
 		}
 	}
-	if s.Level() < LevelPeople {
+	if !feature.Lists.On(s.Level()) {
 		if len(c.Senders) > 0 || c.Set&NamedSenders != 0 || (Alias{Address: c.Address, Targets: c.Targets}).Everyone() {
-			return errUpgradeForLists
+			return feature.Lists.Err()
 		}
 		c.Clear &^= NamedSenders // no alias has it yet
 	}
-	if s.Level() < LevelInbound {
+	if !feature.ExtendedAliases.On(s.Level()) {
 		return s.editPlainAlias(ctx, c)
 	}
 	if len(Encode(c)) > maxEditBytes {
@@ -409,7 +406,7 @@ func (s *Service) editPlainAlias(ctx context.Context, c EditAlias) error {
 	foreign := func(t covey.Address) bool { return t.Local == "" || !s.Local(t.Domain) }
 	switch {
 	case c.Set|c.Clear != 0 || c.Edit > ReplaceTargets || len(c.Targets) > MaxTargets || slices.ContainsFunc(c.Targets, foreign):
-		return errUpgradeForForwarding
+		return feature.ExtendedAliases.Err()
 	case c.Edit == CreateAlias:
 		return s.AddAlias(ctx, c.Address, c.Targets...)
 	}

@@ -16,10 +16,6 @@ import (
 // MaxSenders is the number of named senders that an alias can have.
 const MaxSenders = 100
 
-// errUpgradeForLists is returned while some nodes do not support LevelPeople.
-var errUpgradeForLists = covey.Errorf(covey.Unavailable, "%w",
-	covey.Bound("lists of everyone in a domain, and named senders, need a newer version of Covey on all nodes; finish the upgrade first"))
-
 // editSenders returns the senders that the alias has after the command. The second result is a
 // rejection and the third a fatal error, as in Command.apply.
 func (c EditAlias) editSenders(s *State, old []reference) (list []reference, rejection, err error) {

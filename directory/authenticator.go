@@ -9,6 +9,7 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/wire"
 )
@@ -55,8 +56,8 @@ func (s *Service) SetAuthenticator(ctx context.Context, c SetAuthenticator) erro
 		return covey.Errorf(covey.Invalid, "authenticator name must be at most %d bytes of printable text", MaxAuthenticatorName)
 	case c.Kind == 0 || c.Kind > SourceState || len(c.Value) > maxAuthenticator:
 		return covey.Errorf(covey.Invalid, "invalid authenticator: kind %d, %d bytes", c.Kind, len(c.Value))
-	case c.Kind == SourceState && s.Level() < LevelPolicies:
-		return errLevelTooLow()
+	case c.Kind == SourceState && !feature.LoginPolicies.On(s.Level()):
+		return feature.LoginPolicies.Err()
 	}
 	return s.submit(ctx, c)
 }

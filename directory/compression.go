@@ -1,25 +1,29 @@
 package directory
 
-import "context"
+import (
+	"context"
+
+	"github.com/covey-mail/covey/internal/feature"
+)
 
 // textCompression is the named text that is "on" or "off". A cluster that was upgraded lacks it.
 const textCompression = "compression"
 
 // Compression reports whether nodes compress their sealed log segments.
 func (s *Service) Compression() bool {
-	return s.Level() >= LevelCompression && s.Text(textCompression) == "on"
+	return feature.Compression.On(s.Level()) && s.Text(textCompression) == "on"
 }
 
 // CompressionUndecided reports whether all nodes support compression, and the operator of an
 // upgraded cluster has turned it neither on nor off.
 func (s *Service) CompressionUndecided() bool {
-	return s.Level() >= LevelCompression && s.Text(textCompression) == ""
+	return feature.Compression.On(s.Level()) && s.Text(textCompression) == ""
 }
 
 // EnableCompression turns Compression on.
 func (s *Service) EnableCompression(ctx context.Context) error {
-	if s.Level() < LevelCompression {
-		return errLevelTooLow()
+	if err := feature.Compression.Require(s.Level()); err != nil {
+		return err
 	}
 	return s.SetText(ctx, textCompression, "on")
 }
@@ -31,7 +35,7 @@ func (s *Service) DisableCompression(ctx context.Context) error {
 
 // enableCompression turns Compression on in a new cluster.
 func (s *State) enableCompression(first *AddNode) (any, error) {
-	if first.Level < LevelCompression {
+	if !feature.Compression.On(first.Level) {
 		return nil, nil
 	}
 	return SetText{Name: textCompression, Value: "on"}.apply(s)

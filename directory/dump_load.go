@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory/password"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -135,8 +136,8 @@ const maxLoadBytes = 1 << 20
 // Load returns Corrupt for a page that Dump cannot have produced, and Exists if the cluster already
 // has other accounts.
 func (s *Service) Load(ctx context.Context, d *Dump) error {
-	if s.Level() < LevelBackup {
-		return errLevelTooLow()
+	if err := feature.Backups.Require(s.Level()); err != nil {
+		return err
 	}
 	for _, c := range splitPage(d) {
 		if err := s.proposeDumped(ctx, c); err != nil {
@@ -223,20 +224,20 @@ func (s *Service) checkDumpLevel(c Command) error {
 	forwards := func(a DumpedAccount) bool {
 		return slices.ContainsFunc(a.Authenticators, func(o DumpedAuthenticator) bool { return o.Kind == ForwardSetting })
 	}
-	if s.Level() < LevelInbound && slices.ContainsFunc(dumpedAccounts(c), forwards) {
-		return errUpgradeForForwarding
+	if !feature.Forwarding.On(s.Level()) && slices.ContainsFunc(dumpedAccounts(c), forwards) {
+		return feature.Forwarding.Err()
 	}
 	controlled := func(a DumpedAccount) bool {
 		return slices.ContainsFunc(a.Authenticators, func(o DumpedAuthenticator) bool { return o.Kind == accountControl })
 	}
-	if s.Level() < LevelProtection && slices.ContainsFunc(dumpedAccounts(c), controlled) {
-		return errLevelTooLow()
+	if !feature.SendLimits.On(s.Level()) && slices.ContainsFunc(dumpedAccounts(c), controlled) {
+		return feature.SendLimits.Err()
 	}
 	companyLogin := func(a DumpedAccount) bool {
 		return password.IsRemote(a.Hash) || slices.ContainsFunc(a.Authenticators, func(o DumpedAuthenticator) bool { return o.Kind == IdentityLink })
 	}
-	if s.Level() < LevelAdmin && slices.ContainsFunc(dumpedAccounts(c), companyLogin) {
-		return errLevelTooLow()
+	if !feature.CompanyLogins.On(s.Level()) && slices.ContainsFunc(dumpedAccounts(c), companyLogin) {
+		return feature.CompanyLogins.Err()
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory/password"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // An Origin identifies the source of an account or alias. The values are persisted.
@@ -181,7 +182,8 @@ func (s *Service) syncCommand(ctx context.Context, current *Credentials, x Exter
 }
 
 func (s *Service) syncAlias(ctx context.Context, x External) error {
-	limit, forwards := MaxTargets, s.Level() >= LevelInbound
+	limit := MaxTargets
+	forwards := feature.ExtendedAliases.On(s.Level())
 	if forwards {
 		limit = maxListTargets
 	}
@@ -209,8 +211,8 @@ func (s *Service) syncAlias(ctx context.Context, x External) error {
 		return errManagedByCovey(c.Address)
 	case e.kind == kindAccount:
 		return errAddressIsAccount(c.Address)
-	case s.Level() < LevelOutside:
-		return errLevelTooLow()
+	case !feature.ExternalAccounts.On(s.Level()):
+		return feature.ExternalAccounts.Err()
 	}
 	var cmd Command = c
 	if len(c.Targets) > MaxTargets {

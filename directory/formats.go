@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -29,15 +30,27 @@ const (
 	version16 = 16 // standbys
 	version17 = 17 // invitations and lists
 
-	newestVersion = byte(len(versionLevels) - 1)
+	newestVersion = byte(len(versionFeatures) - 1)
 )
 
-// versionLevels holds the cluster level from which all nodes can decode each version.
-var versionLevels = [...]uint32{
-	version3: LevelStamps, version4: LevelKeys, version5: LevelTexts, version6: LevelOutside, version7: LevelSettings,
-	version8: LevelReserve, version9: LevelBackup, version10: LevelBackup, version11: LevelInbound, version12: LevelAdmin,
-	version13: LevelTeam, version14: LevelOwners, version15: LevelProtection, version16: LevelStandby,
-	version17: LevelPeople,
+// versionFeatures holds the feature that introduced each version. Once it is on, all nodes can decode
+// the version.
+var versionFeatures = [...]feature.Feature{
+	version3:  feature.DiskStamps,
+	version4:  feature.DKIM,
+	version5:  feature.ClusterSettings,
+	version6:  feature.ExternalAccounts,
+	version7:  feature.Authenticators,
+	version8:  feature.ReservedIDs,
+	version9:  feature.AccountLifecycle,
+	version10: feature.Recovery,
+	version11: feature.ExtendedAliases,
+	version12: feature.Administration,
+	version13: feature.Sharing,
+	version14: feature.AccountReferences,
+	version15: feature.SendLimits,
+	version16: feature.Standbys,
+	version17: feature.Invitations,
 }
 
 // Command types. They are stored in the log, so a combination of version and type is never reassigned.
@@ -233,15 +246,8 @@ func Decode(b []byte) (c Command, err error) {
 
 // checkLevel returns Unavailable if some nodes could not decode c, which would stop their replicas.
 func (s *Service) checkLevel(c Command) error {
-	version := c.format().version
-	_, recovery := c.(RecoverCluster) // raises the level itself; see Service.RecoverCluster
-	switch {
-	case s.Level() >= versionLevels[version] || recovery:
+	if _, recovery := c.(RecoverCluster); recovery { // raises the level itself; see Service.RecoverCluster
 		return nil
-	case version == version11:
-		return errUpgradeForForwarding
-	case version == version13:
-		return errUpgradeForSharing
 	}
-	return errLevelTooLow()
+	return versionFeatures[c.format().version].Require(s.Level())
 }

@@ -16,7 +16,7 @@ func allSamples() []Command {
 func TestCommandIsNotProposedBelowItsLevel(t *testing.T) {
 	clusters := make(map[uint32]local)
 	for _, c := range allSamples() {
-		level := versionLevels[c.format().version]
+		level := versionFeatures[c.format().version].Level()
 		if _, recovery := c.(RecoverCluster); level == 0 || recovery {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -90,8 +91,8 @@ func (s *Service) AllowUserForwarding(ctx context.Context) error {
 // ForbidUserForwarding stops users from forwarding their own mail, and suspends the forwarding that
 // they have set up.
 func (s *Service) ForbidUserForwarding(ctx context.Context) error {
-	if s.Level() < LevelInbound {
-		return errUpgradeForForwarding
+	if err := feature.Forwarding.Require(s.Level()); err != nil {
+		return err
 	}
 	return s.SetText(ctx, noUserForwardingText, "1")
 }
@@ -99,8 +100,8 @@ func (s *Service) ForbidUserForwarding(ctx context.Context) error {
 // SetForwarding replaces an account's forwarding. With no addresses, it turns forwarding off. An
 // error that the user can correct wraps a covey.Bound.
 func (s *Service) SetForwarding(ctx context.Context, addr covey.Address, f Forwarding) error {
-	if s.Level() < LevelInbound {
-		return errUpgradeForForwarding
+	if err := feature.Forwarding.Require(s.Level()); err != nil {
+		return err
 	}
 	if err := s.CatchUp(ctx); err != nil {
 		return err
@@ -119,7 +120,7 @@ func (s *Service) SetForwarding(ctx context.Context, addr covey.Address, f Forwa
 	f.To = uniqueTargets(f.To)
 	for i, to := range f.To {
 		f.To[i] = s.state.canonicalTarget(to)
-		if s.Level() >= LevelOwners && slices.ContainsFunc(old, func(t Target) bool { return t.Address == f.To[i] && t.Missing && !t.Reassigned }) {
+		if feature.AccountReferences.On(s.Level()) && slices.ContainsFunc(old, func(t Target) bool { return t.Address == f.To[i] && t.Missing && !t.Reassigned }) {
 			continue // keeps its binding
 		}
 		if err := s.checkForward(ctx, c.Account, f.To[i]); err != nil {
@@ -190,7 +191,7 @@ func (s *Service) checkForward(ctx context.Context, a Account, to covey.Address)
 // syncForwarding stores the forwarding that the external source has for an account.
 func (s *Service) syncForwarding(ctx context.Context, addr covey.Address, f Forwarding) error {
 	c, err := s.state.credentials(addr)
-	if err != nil || c == nil || s.Level() < LevelInbound {
+	if err != nil || c == nil || !feature.Forwarding.On(s.Level()) {
 		return err
 	}
 	f.SetBy, f.To = SetBySource, uniqueTargets(f.To)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // holdText is the name of the configuration text that stores the OutboundHold as JSON.
@@ -29,8 +30,8 @@ func (s *Service) OutboundHold() (h OutboundHold) {
 
 // HoldOutbound stops all delivery to remote servers until ReleaseOutbound is called.
 func (s *Service) HoldOutbound(ctx context.Context, reason string) error {
-	if s.Level() < LevelBackup { // older versions would keep sending
-		return errLevelTooLow()
+	if err := feature.OutboundHold.Require(s.Level()); err != nil { // older versions would keep sending
+		return err
 	}
 	return s.setHold(ctx, OutboundHold{Held: true, Reason: reason, Since: s.now()})
 }

@@ -9,6 +9,7 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -43,7 +44,7 @@ var (
 	// ErrNoInvitation does not say why, because anybody can present a link.
 	ErrNoInvitation = covey.Errorf(covey.Denied, "the invitation has been used, canceled or replaced, or has expired")
 
-	ErrUpgradeForInvitations = covey.Errorf(covey.Unavailable, "%w", covey.Bound("invitations are available once all nodes have been upgraded"))
+	ErrUpgradeForInvitations = feature.Invitations.Err()
 )
 
 // Matches reports whether the invitation has the given hash, and has not expired.

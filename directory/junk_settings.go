@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // The named texts that hold the settings for incoming mail. A cluster that was upgraded has none of
@@ -49,8 +50,8 @@ func (s *Service) SetJunk(ctx context.Context, c SetJunk) error {
 	if c == (SetJunk{}) {
 		return nil
 	}
-	if s.Level() < LevelInbound {
-		return errLevelTooLow()
+	if err := feature.SpamFilter.Require(s.Level()); err != nil {
+		return err
 	}
 	if c.Filing != nil {
 		value := "off"
@@ -73,7 +74,7 @@ func (s *Service) SetJunk(ctx context.Context, c SetJunk) error {
 
 // enableJunk turns filing and expiry on in a new cluster.
 func (s *State) enableJunk(first *AddNode) (any, error) {
-	if first.Level < LevelInbound {
+	if !feature.SpamFilter.On(first.Level) {
 		return nil, nil
 	}
 	if result, err := (SetText{Name: textJunkFiling, Value: "on"}).apply(s); result != nil || err != nil {
@@ -115,7 +116,7 @@ func (s *Service) SetAuthservID(ctx context.Context, id string) error {
 // AdoptAuthservID makes a host name the default authserv-id, if the cluster has several nodes and
 // no default yet. The directory's leader calls it.
 func (s *Service) AdoptAuthservID(ctx context.Context, hostname string) error {
-	if s.Text(textDefaultAuthID) != "" || len(s.Nodes()) < 2 || s.Level() < LevelTexts {
+	if s.Text(textDefaultAuthID) != "" || len(s.Nodes()) < 2 || !feature.ClusterSettings.On(s.Level()) {
 		return nil
 	}
 	return s.SetText(ctx, textDefaultAuthID, hostname)

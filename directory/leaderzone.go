@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // textLeaderZone is the named text that holds the leader zone. It refers to this cluster's nodes, so
@@ -19,8 +20,8 @@ func (s *Service) SetLeaderZone(ctx context.Context, zone string) error {
 	if err := CheckZone(zone); err != nil {
 		return err
 	}
-	if s.Level() < LevelStandby {
-		return errLevelTooLow()
+	if err := feature.LeaderZone.Require(s.Level()); err != nil {
+		return err
 	}
 	if zone != "" && zone != s.LeaderZone() && !s.CanLeadIn(zone) {
 		return covey.Errorf(covey.Invalid, "no node that can lead is in zone %q; set [node] zone on the nodes first", zone)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/wire"
 )
@@ -180,8 +181,8 @@ func (s *Service) lastRestore() (nanos int64) {
 // StartMailCopy stores a request, which replaces earlier ones for the same source. It sets the times,
 // the epochs and Repeat.
 func (s *Service) StartMailCopy(ctx context.Context, c MailCopy) error {
-	if s.Level() < LevelPeople {
-		return errLevelTooLow()
+	if err := feature.Leaving.Require(s.Level()); err != nil {
+		return err
 	}
 	from, fromErr := s.state.cachedCredentials(c.From)
 	to, toErr := s.state.cachedCredentials(c.To)

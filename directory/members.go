@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // Nodes returns the current members, sorted by ID. The caller owns the slice.
@@ -17,7 +18,7 @@ func (s *Service) Nodes() []Node { return slices.Clone(s.state.viewCluster().mem
 // Senders returns the nodes whose version of Covey supports outbound mail.
 func (s *Service) Senders() (ids []covey.NodeID) {
 	for _, m := range s.Nodes() {
-		if m.Level >= LevelOutgoing {
+		if feature.OutboundMail.On(m.Level) {
 			ids = append(ids, m.ID)
 		}
 	}

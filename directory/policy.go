@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -99,7 +100,7 @@ func (s *Service) policyDiffers(current *Credentials, p Policy) bool {
 	if current != nil {
 		stored = current.SourceState(policyName)
 	}
-	return s.Level() >= LevelPolicies && !bytes.Equal(stored, p.encode())
+	return feature.LoginPolicies.On(s.Level()) && !bytes.Equal(stored, p.encode())
 }
 
 // storePolicy performs the next step in applying x's policy to an account. The policy is stored
@@ -147,7 +148,7 @@ func (s *Service) OutsideInUse() bool {
 // account. Below LevelPolicies it does nothing, because replicas on older versions revoke nothing
 // and all replicas must stay identical. The caller must hold mu.
 func (s *State) revoke(old, updated Credentials) error {
-	if s.meta.level < LevelPolicies || old.Origin == FromCovey {
+	if !feature.LoginPolicies.On(s.meta.level) || old.Origin == FromCovey {
 		return nil
 	}
 	// The source may later reuse a disabled or deleted account for a different person, so delete

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/net/idna"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // The named texts that describe the cluster to mail clients and other servers.
@@ -29,8 +30,8 @@ func (s *Service) SetClientHostname(ctx context.Context, name string) error {
 	if name != "" && (err != nil || !strings.Contains(ascii, ".")) {
 		return covey.Errorf(covey.Invalid, "invalid client host name %.255q: expected a name such as mail.example.org", name)
 	}
-	if s.Level() < LevelInbound {
-		return errLevelTooLow()
+	if err := feature.ClientHostname.Require(s.Level()); err != nil {
+		return err
 	}
 	return s.SetText(ctx, textClientHostname, ascii)
 }
@@ -43,8 +44,8 @@ func (s *Service) SetMTASTS(ctx context.Context, mode string) error {
 	if mode != "testing" && mode != "enforce" && mode != "none" {
 		return covey.Errorf(covey.Invalid, "invalid MTA-STS mode %.40q: expected testing, enforce or none", mode)
 	}
-	if s.Level() < LevelInbound {
-		return errLevelTooLow()
+	if err := feature.MTASTS.Require(s.Level()); err != nil {
+		return err
 	}
 	return s.SetText(ctx, textMTASTS, mode)
 }

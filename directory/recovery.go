@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/restorehold"
 	"github.com/covey-mail/covey/internal/wire"
 )
@@ -137,7 +138,10 @@ func (c RecoverCluster) apply(s *State) (any, error) {
 		func() (any, error) { return s.recoverStandbys(c.Survivors, c.Voters[0][0]) },
 		func() (any, error) { return nil, s.keepOnly(c.Survivors, now) },
 		func() (any, error) {
-			s.updateMeta(func(m *meta) { m.cluster, m.level = c.Cluster, max(m.level, LevelBackup) })
+			s.updateMeta(func(m *meta) {
+				m.cluster = c.Cluster
+				m.level = max(m.level, feature.Recovery.Level())
+			})
 			return nil, nil
 		},
 	)
@@ -317,7 +321,7 @@ const recoveryIDGap = MaxBatch
 // member for every shard, so lost shards are assigned to the directory's voter.
 func (s *State) recoveredMap(c RecoverCluster) (shardMap map[covey.ShardID][]covey.NodeID, lost []covey.ShardID, err error) {
 	// Once shards can be added, the survivors may know of more or fewer than this copy of the directory.
-	if len(c.Voters) != int(s.meta.shards)+1 && s.meta.level < LevelGrow || len(c.Voters) == 0 || len(c.Voters[0]) == 0 {
+	if len(c.Voters) != int(s.meta.shards)+1 && !feature.NewShards.On(s.meta.level) || len(c.Voters) == 0 || len(c.Voters[0]) == 0 {
 		return nil, nil, covey.Errorf(covey.Invalid, "the recovery plan lists %d shards, but the cluster has %d and the directory", len(c.Voters), s.meta.shards)
 	}
 	shardMap = make(map[covey.ShardID][]covey.NodeID)
@@ -350,7 +354,9 @@ func (s *State) keepOnly(survivors []covey.NodeID, now time.Time) error {
 		case n.State == Removed:
 			continue
 		case slices.Contains(survivors, id):
-			n.State, n.Level, n.Stamp = Active, max(n.Level, LevelBackup), covey.DiskStamp{}
+			n.State = Active
+			n.Level = max(n.Level, feature.Recovery.Level())
+			n.Stamp = covey.DiskStamp{}
 		default:
 			n.State = Removed
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -285,7 +286,7 @@ func Editable(targets []Target) []covey.Address {
 // follow the last call to Load. Below LevelOwners it does nothing, because reaching that level binds
 // all references.
 func (s *Service) BindReferences(ctx context.Context) error {
-	if s.Level() < LevelOwners {
+	if !feature.AccountReferences.On(s.Level()) {
 		return nil
 	}
 	return s.submit(ctx, bindReferences{})

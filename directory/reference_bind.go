@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
 // bindsReferences reports whether commands maintain bindings. Every replica reaches LevelOwners at the
 // same log index, and only once all of them run a version that does this.
-func (s *State) bindsReferences() bool { return s.meta.level >= LevelOwners }
+func (s *State) bindsReferences() bool { return feature.AccountReferences.On(s.meta.level) }
 
 // A holderKind says where a reference is stored.
 type holderKind uint8
@@ -266,7 +267,7 @@ func (s *Service) SavedAt(a DumpedAccount, saved time.Time) (DumpedAccount, erro
 		}
 		return r, err
 	}).applyTo(a.credentials().ownForwardReferences())
-	if list != nil && s.Level() >= LevelOwners {
+	if list != nil && feature.AccountReferences.On(s.Level()) {
 		a.setForwardBindings(list)
 	}
 	return a, err

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // Limits on the expansion of one address.
@@ -158,8 +159,9 @@ type resolver struct {
 
 // setLevel selects the limits that all nodes of a cluster at the given level apply.
 func (r *resolver) setLevel(level uint32) {
-	r.maxAccounts, r.forwardSynced = maxOwners, level >= LevelInbound
-	if level >= LevelInbound && r.mode != findOwners {
+	r.maxAccounts = maxOwners
+	r.forwardSynced = feature.Forwarding.On(level)
+	if feature.ExtendedAliases.On(level) && r.mode != findOwners {
 		r.maxAccounts = MaxMembers
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // Where SendLimits are stored, as JSON.
@@ -61,15 +62,15 @@ func (s *Service) checkSendLimits(l SendLimits) error {
 		return covey.Errorf(covey.Invalid, "%w", covey.Boundf("a sending limit must be between 1 and %d recipients", maxRecipients))
 	case l.Bounces < InheritLimit || l.Bounces > 99:
 		return covey.Errorf(covey.Invalid, "%w", covey.Bound("the bounce limit must be between 1 and 99 percent"))
-	case s.Level() < LevelProtection:
-		return errLevelTooLow()
+	case !feature.SendLimits.On(s.Level()):
+		return feature.SendLimits.Err()
 	}
 	return nil
 }
 
 // enableSendLimits turns the limits on in a new cluster.
 func (s *State) enableSendLimits(first *AddNode) (any, error) {
-	if first.Level < LevelProtection {
+	if !feature.SendLimits.On(first.Level) {
 		return nil, nil
 	}
 	return SetText{Name: textSendLimits, Value: `{"hourly":-1,"daily":-1,"bounces":-1}`}.apply(s)
@@ -88,7 +89,8 @@ func (s *Service) UpdateClusterSendLimits(ctx context.Context, fn func(*SendLimi
 		return err
 	}
 	l, _ := s.ClusterSendLimits()
-	if fn(&l); l == (SendLimits{}) && s.Level() < LevelProtection { // nothing changes
+	fn(&l)
+	if l == (SendLimits{}) && !feature.SendLimits.On(s.Level()) { // nothing changes
 		return nil
 	}
 	if err := s.checkSendLimits(l); err != nil {
@@ -149,7 +151,8 @@ func (s *Service) UpdateAccountSendLimits(ctx context.Context, id covey.AccountI
 	}
 	return s.updateControl(ctx, id, sendLimitsName, func(old []byte) []byte {
 		l := decodeSendLimits(old, inheritAll())
-		if fn(&l); l == inheritAll() {
+		fn(&l)
+		if l == inheritAll() {
 			return nil
 		}
 		return l.encode()

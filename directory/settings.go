@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -67,7 +68,8 @@ func (c Found) apply(s *State) (any, error) {
 		return nil, nil
 	}
 	s.updateMeta(func(m *meta) {
-		if m.level = c.First.Level; m.level >= LevelBackup {
+		m.level = c.First.Level
+		if feature.KeepDeleted.On(m.level) {
 			m.keepDeleted = DefaultKeepDeleted
 		}
 	})
@@ -182,7 +184,9 @@ type SetLevel struct {
 
 func (SetLevel) format() commandFormat { return commandFormat{version2, typeSetLevel} }
 
-func (c SetLevel) changes() dumpChange { return dumpChange{headOnly: c.Level < LevelOwners} }
+func (c SetLevel) changes() dumpChange {
+	return dumpChange{headOnly: !feature.AccountReferences.On(c.Level)}
+}
 
 func (c SetLevel) encode(b []byte) []byte { return wire.AppendUint(b, uint64(c.Level)) }
 

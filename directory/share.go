@@ -58,8 +58,6 @@ func (a Account) ReadOnly() bool { return a.Delegate != nil && a.Delegate.Rights
 // ErrNotShared reports that an account has no access, or no longer has access, to a mailbox.
 var ErrNotShared = covey.Errorf(covey.Denied, "%w", covey.Bound("this mailbox is not shared with you"))
 
-var errUpgradeForSharing = covey.Errorf(covey.Unavailable, "%w", covey.Bound("shared mailboxes are available once all nodes have been upgraded"))
-
 // SetShare creates a share or replaces its rights. Reducing the rights ends the delegate's sessions
 // on the mailbox.
 func (s *Service) SetShare(ctx context.Context, share Share) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 func shareSamples() []Command {
@@ -67,7 +68,7 @@ func TestSetShareRejects(t *testing.T) {
 func TestSharesNeedTheClusterLevel(t *testing.T) {
 	l, ctx := newLocal(t, 1, LevelTeam-1), t.Context()
 	for i, err := range []error{l.SetShare(ctx, Share{Owner: 1, Delegate: 2}), l.RemoveShare(ctx, 1, 2), l.Load(ctx, &Dump{Shares: []Share{{Owner: 1, Delegate: 2}}})} {
-		if !errors.Is(err, errUpgradeForSharing) {
+		if !errors.Is(err, feature.Sharing.Err()) {
 			t.Errorf("change %d: %v", i, err)
 		}
 	}

@@ -1,6 +1,10 @@
 package directory
 
-import "context"
+import (
+	"context"
+
+	"github.com/covey-mail/covey/internal/feature"
+)
 
 // textSpamAutolearn is the named text that is "on" or "off". A cluster that was upgraded lacks it.
 const textSpamAutolearn = "spam-autolearn"
@@ -14,8 +18,8 @@ func (s *Service) SpamAutolearn() (on, undecided bool) {
 
 // EnableSpamAutolearn turns SpamAutolearn on.
 func (s *Service) EnableSpamAutolearn(ctx context.Context) error {
-	if s.Level() < LevelProtection {
-		return errLevelTooLow()
+	if err := feature.SpamAutolearn.Require(s.Level()); err != nil {
+		return err
 	}
 	return s.SetText(ctx, textSpamAutolearn, "on")
 }
@@ -27,7 +31,7 @@ func (s *Service) DisableSpamAutolearn(ctx context.Context) error {
 
 // enableSpamAutolearn turns SpamAutolearn on in a new cluster.
 func (s *State) enableSpamAutolearn(first *AddNode) (any, error) {
-	if first.Level < LevelProtection {
+	if !feature.SpamAutolearn.On(first.Level) {
 		return nil, nil
 	}
 	return SetText{Name: textSpamAutolearn, Value: "on"}.apply(s)

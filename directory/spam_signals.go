@@ -1,6 +1,10 @@
 package directory
 
-import "context"
+import (
+	"context"
+
+	"github.com/covey-mail/covey/internal/feature"
+)
 
 // textSpamSignals is the named text that is "on" or "off". A cluster that was upgraded lacks it.
 const textSpamSignals = "spam-signals"
@@ -14,8 +18,8 @@ func (s *Service) SpamSignalsUndecided() bool { return s.Text(textSpamSignals) =
 
 // EnableSpamSignals turns SpamSignals on.
 func (s *Service) EnableSpamSignals(ctx context.Context) error {
-	if s.Level() < LevelProtection {
-		return errLevelTooLow()
+	if err := feature.SpamSignals.Require(s.Level()); err != nil {
+		return err
 	}
 	return s.SetText(ctx, textSpamSignals, "on")
 }
@@ -27,7 +31,7 @@ func (s *Service) DisableSpamSignals(ctx context.Context) error {
 
 // enableSpamSignals turns SpamSignals on in a new cluster.
 func (s *State) enableSpamSignals(first *AddNode) (any, error) {
-	if first.Level < LevelProtection {
+	if !feature.SpamSignals.On(first.Level) {
 		return nil, nil
 	}
 	return SetText{Name: textSpamSignals, Value: "on"}.apply(s)

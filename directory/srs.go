@@ -8,6 +8,7 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -97,8 +98,8 @@ func (s *Service) StoreSender(ctx context.Context, token string, sender covey.Ad
 	if len(token) > maxSenderToken || len(sender.Local) > covey.MaxLocalPart || len(sender.Domain) > covey.MaxDomain {
 		return covey.Errorf(covey.Invalid, "the sender or its token is too long")
 	}
-	if s.Level() < LevelInbound {
-		return errUpgradeForForwarding
+	if err := feature.Forwarding.Require(s.Level()); err != nil {
+		return err
 	}
 	now := s.now()
 	if _, expires, err := s.state.storedSender(token); err != nil || expires.After(now.Add(ttl)) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -181,7 +182,7 @@ func (c JoinNode) apply(s *State) (any, error) {
 // JoinNode adds a node to the cluster and gives it its role; see the JoinNode command. Below
 // LevelStandby it is like AddNode, and rejects a permanent standby. It sets c.Time.
 func (s *Service) JoinNode(ctx context.Context, c JoinNode) error {
-	if s.Level() < LevelStandby && !c.Permanent {
+	if !feature.Standbys.On(s.Level()) && !c.Permanent {
 		return s.AddNode(ctx, c.ID, c.Key, c.NodeInfo)
 	}
 	c.Time = s.now()

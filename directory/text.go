@@ -39,11 +39,6 @@ func (s *Service) SetText(ctx context.Context, name, value string) error {
 	return err
 }
 
-// errLevelTooLow returns the error for a command that some members do not support yet.
-func errLevelTooLow() error {
-	return covey.Errorf(covey.Unavailable, "some nodes run an older version of Covey; upgrade them first")
-}
-
 // SetText sets a named value in the cluster-wide configuration. An empty value restores the
 // default.
 type SetText struct {

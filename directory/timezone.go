@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/timezone"
 )
 
@@ -13,7 +14,7 @@ const textTimeZone = "time-zone"
 // TimeZone returns the name of the zone in which Sieve scripts compare dates. It is UTC until all
 // nodes support another.
 func (s *Service) TimeZone() string {
-	if s.Level() < LevelTimeZone {
+	if !feature.TimeZone.On(s.Level()) {
 		return timezone.UTC
 	}
 	return cmp.Or(s.Text(textTimeZone), timezone.UTC)
@@ -24,8 +25,8 @@ func (s *Service) SetTimeZone(ctx context.Context, name string) error {
 	if _, err := timezone.Load(cmp.Or(name, timezone.UTC)); err != nil {
 		return err
 	}
-	if s.Level() < LevelTimeZone {
-		return errLevelTooLow()
+	if err := feature.TimeZone.Require(s.Level()); err != nil {
+		return err
 	}
 	if name == timezone.UTC {
 		name = ""

@@ -11,6 +11,7 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -152,7 +153,7 @@ func (s *Service) AddToken(ctx context.Context, t Token) (_ Token, err error) {
 	if t.Grant, err = s.cleanGrant(t.Grant); err != nil {
 		return t, err
 	}
-	if s.Level() < LevelOwners {
+	if !feature.TokenCreators.On(s.Level()) {
 		t.Creator = Creator{}
 	}
 	return t, s.submit(ctx, AddToken{t})

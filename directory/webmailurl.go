@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // textWebmailURL is the named text that holds the result of WebmailURL.
@@ -23,8 +24,8 @@ func (s *Service) SetWebmailURL(ctx context.Context, text string) error {
 		u.Hostname() == "" || text != u.Scheme+"://"+u.Host) {
 		return covey.Errorf(covey.Invalid, "invalid webmail URL %.100q: expected a URL without a path, such as https://mail.example.org", text)
 	}
-	if s.Level() < LevelPeople {
-		return errLevelTooLow()
+	if err := feature.WebmailURL.Require(s.Level()); err != nil {
+		return err
 	}
 	return s.SetText(ctx, textWebmailURL, text)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -149,7 +150,7 @@ func addressHash(c directory.Credentials) [sha256.Size]byte {
 
 // sessionHash returns the checksum for a new session. Older nodes know only credentialHash.
 func (s *Server) sessionHash(c directory.Credentials) [sha256.Size]byte {
-	if s.cfg.Directory.Level() < directory.LevelOwners {
+	if !feature.HandOver.On(s.cfg.Directory.Level()) {
 		return credentialHash(c)
 	}
 	return addressHash(c)

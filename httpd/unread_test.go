@@ -178,7 +178,7 @@ type remoteShards struct{ singleNode }
 func (remoteShards) Leader(context.Context, covey.ShardID) (covey.NodeID, error) { return 2, nil }
 
 func TestUnreadIsNotRelayedDuringAnUpgrade(t *testing.T) {
-	for level, want := range map[uint32]string{directory.LevelPeople - 1: "upgraded", directory.LevelPeople: "unknown node"} {
+	for level, want := range map[uint32]string{directory.LevelPeople - 1: "finish the upgrade", directory.LevelPeople: "unknown node"} {
 		dir, _ := directorytest.AtLevel(t, level)
 		directorytest.Add(t, dir, "alice@example.org", secretHash)
 		s := newSiteWith(t, dir)

@@ -8,6 +8,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 const (
@@ -106,8 +107,8 @@ func (s *Server) subscribeUnread(ctx context.Context, id covey.AccountID, send f
 		return err
 	case node == 0:
 		return s.countLocal(ctx, a, send)
-	case s.cfg.Directory.Level() < directory.LevelPeople: // an older node would close the relay with all its streams
-		return covey.Errorf(covey.Unavailable, "unread counts from other nodes are available once all nodes have been upgraded")
+	case !feature.SharedUnreadCounts.On(s.cfg.Directory.Level()): // an older node would close the relay with all its streams
+		return feature.SharedUnreadCounts.Err()
 	}
 	t, err := s.relays.get(ctx, node)
 	if err != nil {

@@ -93,7 +93,7 @@ func FuzzReportedRecipients(f *testing.F) {
 
 func TestExceptionsWaitForTheUpgradeAndKeepFiling(t *testing.T) {
 	f, ctx := newFixture(t, mailboxtest.New(t, 1)), t.Context()
-	if err := f.AddForwarder(ctx, "relay.example"); covey.KindOf(err) != covey.Denied {
+	if err := f.AddForwarder(ctx, "relay.example"); covey.KindOf(err) != covey.Unavailable {
 		t.Errorf("during an upgrade: %v", err)
 	}
 	f.must(SetFiling(ctx, f.user, FilingOff))

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
 	spamfilter "github.com/covey-mail/covey/inbound/spam"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
@@ -84,7 +85,9 @@ func (s *Service) IsForwarder(domain string) bool {
 }
 
 // CheckExceptions returns an error while some nodes would ignore exceptions to DMARC.
-func (s *Service) CheckExceptions() error { return s.checkLevel(directory.LevelProtection) }
+func (s *Service) CheckExceptions() error {
+	return feature.SpamExceptions.Require(s.cfg.Directory.Level())
+}
 
 // AddForwarder adds a domain to the Forwarders, unless it is a known public mail provider.
 func (s *Service) AddForwarder(ctx context.Context, domain string) error {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -59,17 +60,10 @@ func New(cfg Config) *Service {
 }
 
 // supported reports whether every node accepts this package's kinds of record.
-func (s *Service) supported() bool { return s.cfg.Directory.Level() >= directory.LevelInbound }
+func (s *Service) supported() bool { return feature.SpamFilter.On(s.cfg.Directory.Level()) }
 
 // CheckLevel returns an error while some nodes cannot store lists and settings.
-func (s *Service) CheckLevel() error { return s.checkLevel(directory.LevelInbound) }
-
-func (s *Service) checkLevel(level uint32) error {
-	if s.cfg.Directory.Level() < level {
-		return covey.Errorf(covey.Denied, "this command needs every node to run this version of Covey; finish the upgrade first (see `covey status`)")
-	}
-	return nil
-}
+func (s *Service) CheckLevel() error { return feature.SpamFilter.Require(s.cfg.Directory.Level()) }
 
 const (
 	// writeTimeout limits how long a user's request waits for a record that is only a side effect.

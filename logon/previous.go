@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -84,7 +85,7 @@ func (s *Service) acceptOther(ctx context.Context, user userRecord, pass string,
 		return user.Account, nil
 	}
 	// This comes first, because the clients reconnect as soon as the new password ends their sessions.
-	if last := user.LastPassword(); last != "" && last != s.previousHash(user.Credentials) && s.dir.Level() >= directory.LevelLDAP {
+	if last := user.LastPassword(); last != "" && last != s.previousHash(user.Credentials) && feature.PreviousPassword.On(s.dir.Level()) {
 		if err := s.setPrevious(ctx, user.Credentials, previousPassword{owner: user.Hash, hash: last, until: s.cfg.Now().Add(overlap)}); err != nil {
 			return directory.Account{}, err
 		}

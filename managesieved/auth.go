@@ -13,6 +13,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/logon"
 )
@@ -135,7 +136,7 @@ func (s *session) loginFailure(err error) error {
 // logIn continues the session of an authenticated user, on this node or on the shard's leader. In the
 // second case it sends the success response itself, and returns only when the session is over.
 func (s *session) logIn(ctx context.Context, acct directory.Account, success *response) error {
-	if err := s.srv.cfg.User(acct).RequireLevel(directory.LevelTeam); err != nil {
+	if err := s.srv.cfg.User(acct).RequireLevel(feature.Sieve.Level()); err != nil {
 		return err // the leader may not know this protocol
 	}
 	upstream, err := s.dialLeader(ctx, acct)

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/listfile"
 	"github.com/covey-mail/covey/internal/restorehold"
 	"github.com/covey-mail/covey/node/acme"
@@ -80,7 +80,7 @@ func (n *Node) acmeRoots() (*x509.CertPool, error) {
 // acmeBlocked implements acme.Config.Blocked.
 func (n *Node) acmeBlocked() string {
 	dir := n.engine.directory
-	if dir.Level() < directory.LevelInbound {
+	if !feature.ACME.On(dir.Level()) {
 		return "some nodes run an older version of Covey; finish the upgrade"
 	}
 	// A rehearsal would fail validation, and use up the real cluster's rate limits.

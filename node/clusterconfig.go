@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/hostport"
 	"github.com/covey-mail/covey/node/folder"
 )
@@ -174,7 +175,7 @@ func (n *Node) setSettings(ctx context.Context) error {
 		n.log.Info("applying cluster-wide settings from the configuration", "quota", want.Quota, "replicas", want.Replicas, "rebuild_after", want.RebuildAfter)
 		err = d.SetSettings(ctx, directory.SetSettings{Quota: &want.Quota, Replicas: &want.Replicas, RebuildAfter: &want.RebuildAfter})
 	}
-	if err == nil && own && !slices.Equal(configured, before) && d.Level() >= directory.LevelTexts {
+	if err == nil && own && !slices.Equal(configured, before) && feature.ClusterSettings.On(d.Level()) {
 		err = d.SetText(ctx, textConfigured, strings.Join(configured, " "))
 	}
 	if errors.Is(err, covey.DiskFull) { // the node must start anyway, so that mail can be deleted

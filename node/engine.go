@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/inbound/spam"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/junk"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/membership"
@@ -176,8 +177,8 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 		Shards: e.shards, Bodies: e.log, Repair: e.scrubber.Repair, Room: n.checkShardSpace, Logger: n.cfg.Logger,
 		UploadMemory: n.memory.uploads, ProposalMemory: n.memory.proposals, UploadTurns: n.memory.uploadSlots,
 		Most: n.disk.maxAccountSize, Crowded: n.warnLargeAccount, Headings: n.threadingSupported, KeepDeleted: n.keepDeleted, PurgingDrafts: n.dropAutosaves,
-		Imports:       func() bool { return e.directory.Level() >= directory.LevelBackup },
-		KeepIdentical: func() bool { return e.directory.Level() >= directory.LevelOwners },
+		Imports:       func() bool { return feature.Transfer.On(e.directory.Level()) },
+		KeepIdentical: func() bool { return feature.IdenticalMessages.On(e.directory.Level()) },
 		Uploads:       mailbox.NewSequence(n.dataDir.ID, n.dataDir.Self.Boot),
 		Index: &mailbox.IndexConfig{
 			FS: n.dataDir.FS, Dir: n.dataDir.IndexPath, Shards: covey.ShardID(n.dataDir.Self.Shards), Grown: e.directory.Shards, Free: n.disk.spare,

@@ -9,7 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/delivery/filter"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/timezone"
 	"github.com/covey-mail/covey/outbound"
 	"github.com/covey-mail/covey/storage"
@@ -21,8 +21,8 @@ func (n *Node) newFilterer() *filter.Sorter {
 	e := &n.engine
 	sorter := filter.NewSorter(filter.SorterConfig{
 		Local:        func(id covey.ShardID) (storage.Reader, error) { return e.shards.Local(id) },
-		LimitPerKind: func() bool { return e.directory.Level() >= directory.LevelRecordLimits },
-		Actions:      func() bool { return e.directory.Level() >= directory.LevelTeam },
+		LimitPerKind: func() bool { return feature.RecordLimits.On(e.directory.Level()) },
+		Actions:      func() bool { return feature.ExtendedFilters.On(e.directory.Level()) },
 		Filing:       func() bool { return e.directory.JunkSettings().Filing },
 		Left:         func(id covey.AccountID) bool { return e.directory.LeavingReplyApplies(id) },
 		Uploaded: func(ctx context.Context, id covey.ShardID, body storage.Body) (io.ReaderAt, error) {
@@ -42,7 +42,7 @@ func (n *Node) newFilterer() *filter.Sorter {
 }
 
 // rejects reports whether every node in the cluster supports Sieve's reject action.
-func (n *Node) rejects() bool { return n.engine.directory.Level() >= directory.LevelReject }
+func (n *Node) rejects() bool { return feature.SieveReject.On(n.engine.directory.Level()) }
 
 func (n *Node) admitRejection(ctx context.Context, r *delivery.Rejection) error {
 	service := n.startedDelivery.Load()
@@ -57,7 +57,7 @@ func (n *Node) admitRejection(ctx context.Context, r *delivery.Rejection) error 
 
 // adoptTimeZone gives a cluster that this node is creating the time zone of its host.
 func (n *Node) adoptTimeZone(ctx context.Context) error {
-	if !n.dataDir.Self.Founding || n.cfg.HostTimeZone == nil || n.engine.directory.Level() < directory.LevelTimeZone {
+	if !n.dataDir.Self.Founding || n.cfg.HostTimeZone == nil || !feature.TimeZone.On(n.engine.directory.Level()) {
 		return nil
 	}
 	name, err := n.cfg.HostTimeZone()

@@ -17,6 +17,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/hostport"
 	"github.com/covey-mail/covey/internal/listfile"
 	"github.com/covey-mail/covey/internal/message"
@@ -119,7 +120,7 @@ func (n *Node) runOutbound(ctx context.Context) {
 
 // outboundEnabled reports whether users can send outbound mail through this node.
 func (n *Node) outboundEnabled() bool {
-	return !n.cfg.Outbound.Disabled && n.engine.directory.Level() >= directory.LevelOutgoing
+	return !n.cfg.Outbound.Disabled && feature.OutboundMail.On(n.engine.directory.Level())
 }
 
 // outboundHold implements outbound.Config.Hold.
@@ -146,7 +147,7 @@ func (n *Node) deadSince(id covey.NodeID) (since time.Time, dead bool) {
 
 // senders implements outbound.Config.Senders.
 func (n *Node) senders() (ids []covey.NodeID) {
-	if n.engine.directory.Level() < directory.LevelOutgoing {
+	if !feature.OutboundMail.On(n.engine.directory.Level()) {
 		return nil
 	}
 	for _, id := range n.engine.directory.Senders() {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/node/retention"
 	"github.com/covey-mail/covey/storage"
@@ -18,7 +18,7 @@ const maxPurgeInterval = 2 * time.Second
 
 // keepDeleted implements mailbox.Config.KeepDeleted.
 func (n *Node) keepDeleted() time.Duration {
-	if n.engine.directory.Level() < directory.LevelBackup {
+	if !feature.KeepDeleted.On(n.engine.directory.Level()) {
 		return 0
 	}
 	return n.engine.directory.Settings().KeepDeleted

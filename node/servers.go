@@ -19,10 +19,10 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/console"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/dnsd"
 	"github.com/covey-mail/covey/imapd"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/mailbox/search"
@@ -208,10 +208,10 @@ func (n *Node) newServers() (err error) {
 	}
 	n.servers.imap, err = imapd.New(imapd.Config{
 		Logons: n.logon, Mailboxes: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), ClearText: clearText,
-		Alike:       func() bool { return n.engine.directory.Level() >= directory.LevelSessions },
+		Alike:       func() bool { return feature.IMAPExtensions.On(n.engine.directory.Level()) },
 		NearLimit:   n.servers.prober.request,
 		Era:         n.engine.directory.EraID,
-		Latest:      func() bool { return n.engine.directory.Level() >= directory.LevelHeadings },
+		Latest:      func() bool { return feature.Threading.On(n.engine.directory.Level()) },
 		AppendLimit: lim.MessageSize, PerUser: lim.SessionsPerUser, Memory: n.memory.requests, Searches: n.servers.searches, Logger: n.servers.log, Metrics: im,
 	})
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/delivery/filter"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound/auth"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/service/clamd"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
@@ -63,16 +63,16 @@ func (n *Node) startServices(context.Context) error {
 		VirusCheck:     virusCheck,
 		TraceSubjects:  e.directory.TraceSubjects,
 		Directory:      e.directory, Mailboxes: e.mailboxes, Shards: freshShards{e.shards, n.member.Stale}, Room: n.member.Intake, Reachable: e.shards.Reachable, Used: e.quota.Used,
-		QueueSupported:     func() bool { return e.directory.Level() >= directory.LevelQueues },
-		AbandonedSupported: func() bool { return e.directory.Level() >= directory.LevelTeam },
+		QueueSupported:     func() bool { return feature.LocalQueue.On(e.directory.Level()) },
+		AbandonedSupported: func() bool { return feature.AbandonedDeliveries.On(e.directory.Level()) },
 		QueueKeepsVerdict:  n.verdicts, RejectSupported: n.rejects, Sent: n.userWrote,
 		Node: n.dataDir.ID, Boot: n.dataDir.Self.Boot, AskNode: n.links.AskAgain,
 		Forward: &delivery.ForwardConfig{
 			ClusterLists: n.clusterLists, Hostnames: n.hostnames, Directory: e.directory, Logger: n.cfg.Logger.With("component", "forward"),
 		},
 		Outgoing: &delivery.OutgoingConfig{
-			Supported: n.outboundEnabled, Holds: func() bool { return e.directory.Level() >= directory.LevelOutgoing }, Key: n.signingKey, Lifetime: outbound.Lifetime,
-			Letters:          func() bool { return e.directory.Level() >= directory.LevelLetters },
+			Supported: n.outboundEnabled, Holds: func() bool { return feature.OutboundMail.On(e.directory.Level()) }, Key: n.signingKey, Lifetime: outbound.Lifetime,
+			Letters:          func() bool { return feature.ScheduledMail.On(e.directory.Level()) },
 			HourlyRecipients: n.cfg.Limits.OutboundRecipients,
 			Limiter:          n.sendLimits,
 			Ready:            func(id covey.ShardID) { n.outbound.Kick(id) },
@@ -159,7 +159,7 @@ const describeInterval = 2 * time.Second
 
 // threadingSupported reports whether every node in the cluster can store threading data.
 func (n *Node) threadingSupported() bool {
-	return n.engine.directory.Level() >= directory.LevelHeadings
+	return feature.Threading.On(n.engine.directory.Level())
 }
 
 // newDescriber creates the service that adds threading data to messages from earlier releases.
@@ -177,10 +177,10 @@ func (n *Node) runDescriber(ctx context.Context) {
 const repliesInterval = time.Second
 
 // filters reports whether every node in the cluster supports filters and vacation replies.
-func (n *Node) filters() bool { return n.engine.directory.Level() >= directory.LevelFilters }
+func (n *Node) filters() bool { return feature.Filters.On(n.engine.directory.Level()) }
 
 // verdicts reports whether every node in the cluster supports the commands that filing spam needs.
-func (n *Node) verdicts() bool { return n.engine.directory.Level() >= directory.LevelInbound }
+func (n *Node) verdicts() bool { return feature.SpamFilter.On(n.engine.directory.Level()) }
 
 // newReplier creates the service that sends vacation replies.
 func (n *Node) newReplier() {

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound/spam"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/cluster"
 )
 
@@ -22,7 +22,7 @@ func (n *Node) newSpamFilter() {
 		Call: func(ctx context.Context, to covey.NodeID, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, to, cluster.MethodLessons, request)
 		},
-		Protects: func() bool { return e.directory.Level() >= directory.LevelProtection },
+		Protects: func() bool { return feature.SpamAutolearn.On(e.directory.Level()) },
 		Autolearn: func() bool {
 			on, _ := e.directory.SpamAutolearn()
 			return on

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/hostport"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
@@ -31,7 +32,7 @@ func (n *Node) newWebmail(clear logon.ClearText) error {
 	n.servers.web, err = webmail.New(webmail.Config{
 		Memory: n.memory.requests, Searches: n.servers.searches,
 		Logon: n.logon, Directory: n.engine.directory, Mailboxes: n.engine.mailboxes, Delivery: n.delivery, Nodes: webNodes{n}, Logins: logins{n}, Sharing: sharing{n},
-		Ready:    func() bool { return n.engine.directory.Level() >= directory.LevelRecords },
+		Ready:    func() bool { return feature.Webmail.On(n.engine.directory.Level()) },
 		Hostname: n.cfg.Node.Hostname, ClearText: clear, HTTPS: port, Proxies: proxies,
 		MaxMessageBytes: n.cfg.Limits.MessageSize, MaxRecipients: n.cfg.Limits.Recipients,
 		Undo: time.Duration(n.cfg.Limits.UndoSend), HideColleagues: n.cfg.Webmail.HideColleagues, Logger: n.servers.log,

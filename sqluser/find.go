@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 const (
@@ -97,7 +98,7 @@ func (d *database) addForwarding(account *record, alias record) {
 	}
 	for _, to := range alias.Targets {
 		switch {
-		case d.dir.Level() < directory.LevelInbound:
+		case !feature.Forwarding.On(d.dir.Level()):
 			skip(to, upgradeNote)
 		case strings.HasPrefix(to.Domain, "autoreply.") && strings.Contains(to.Local, "#"):
 			f.KeepCopy = true

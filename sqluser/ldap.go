@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/password"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/ldapuser"
 )
 
@@ -142,7 +143,7 @@ func (l *ldapSource) addTarget(ctx context.Context, f *record, e ldapuser.Entry)
 	switch to := l.mainAddress(e); {
 	case to.IsZero():
 		f.notes = append(f.notes, e.DN+" is skipped: it has no email address")
-	case e.Primary && l.dir.Level() < directory.LevelLDAP: // an older node would remove the target again
+	case e.Primary && !feature.PrimaryGroups.On(l.dir.Level()): // an older node would remove the target again
 		f.notes = append(f.notes, to.String()+" is skipped: primary groups are expanded when all nodes have been upgraded")
 	case to != f.Address:
 		f.Targets = append(f.Targets, to)

@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/password"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/recent"
 )
 
@@ -189,7 +190,7 @@ func (a *resolver) resolve(addr covey.Address, q *pendingLookup, last cacheEntry
 		}
 		syncCtx, cancel := context.WithTimeout(a.ctx, queryTimeout)
 		defer cancel()
-		policies := a.dir.Level() >= directory.LevelPolicies
+		policies := feature.LoginPolicies.On(a.dir.Level())
 		if err = a.syncDirectory(syncCtx, &f, &next); err != nil {
 			ttl = retryInterval
 		}
@@ -319,7 +320,7 @@ func skipReason(dir *directory.Service, to covey.Address) string {
 	case dir.Local(to.Domain):
 	case !strings.Contains(to.Domain, ".") || strings.HasPrefix(to.Domain, "["): // such as mailcow's null@localhost
 		return to.Domain + " is not a fully qualified domain name"
-	case dir.Level() < directory.LevelInbound:
+	case !feature.Forwarding.On(dir.Level()):
 		return upgradeNote
 	}
 	return ""

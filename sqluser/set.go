@@ -6,6 +6,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/ldapuser"
 )
 
@@ -22,18 +23,18 @@ func (s *Service) Set(ctx context.Context, text string) error {
 	if text == "" {
 		return s.dir.SetText(ctx, Name, "")
 	}
-	if s.dir.Level() < directory.LevelOutside {
-		return covey.Errorf(covey.Unavailable, "some nodes run an older version: upgrade them first")
+	if err := feature.ExternalAccounts.Require(s.dir.Level()); err != nil {
+		return err
 	}
 	settings, redacted, password, err := s.parseInput(text)
 	if err != nil {
 		return err
 	}
-	if ldapuser.IsURL(settings.URL) && s.dir.Level() < directory.LevelAdmin {
-		return covey.Errorf(covey.Unavailable, "some nodes run an older version that does not support LDAP: upgrade them first")
+	if ldapuser.IsURL(settings.URL) && !feature.LDAP.On(s.dir.Level()) {
+		return feature.LDAP.Err()
 	}
-	if settings.Schema == "freeipa" && s.dir.Level() < directory.LevelLDAP {
-		return covey.Errorf(covey.Unavailable, `some nodes run an older version that does not know the schema "freeipa": upgrade them first`)
+	if settings.Schema == "freeipa" && !feature.FreeIPA.On(s.dir.Level()) {
+		return feature.FreeIPA.Err()
 	}
 	stored, err := seal(redacted, password, s.cfg.Secrets())
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/peer"
 )
 
@@ -106,8 +107,8 @@ func (s *Service) Name() string {
 // Set stores new settings without contacting the provider. The secret is empty for a public client.
 func (s *Service) Set(ctx context.Context, settings Settings, secret string) error {
 	const maxField = 1024
-	if s.cfg.Directory.Level() < directory.LevelAdmin {
-		return covey.Errorf(covey.Unavailable, "some nodes run an older version that does not support OpenID Connect: upgrade them first")
+	if err := feature.OIDC.Require(s.cfg.Directory.Level()); err != nil {
+		return err
 	}
 	if err := checkIssuer(settings.Issuer); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -137,7 +137,7 @@ func (s *Session) Autosave(ctx context.Context, d *Draft) error {
 	}
 	chunks := encodeAutosave(d)
 	copyFiles := forked && len(d.Keep)+len(imageIDs(d.HTML)) > 0 // a fork needs its own copy of the attachments and images
-	if copyFiles || len(chunks) > maxAutosaveChunks || s.cfg.Directory.Level() < directory.LevelWriting {
+	if copyFiles || len(chunks) > maxAutosaveChunks || !feature.Autosave.On(s.cfg.Directory.Level()) {
 		unlock, err := s.Lock(ctx, d.ID)
 		if err != nil {
 			return err

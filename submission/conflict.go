@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -161,7 +161,7 @@ func (s *Session) tombstone(ctx context.Context, id string) (int64, error) {
 // writeTombstone records the version at which the user discarded a draft or undid a send, so that a
 // delayed request for an older version can be rejected.
 func (s *Session) writeTombstone(ctx context.Context, id string, version int64) {
-	if !IsID(id) || s.cfg.Directory.Level() < directory.LevelWriting {
+	if !IsID(id) || !feature.Autosave.On(s.cfg.Directory.Level()) {
 		return
 	}
 	value := binary.BigEndian.AppendUint64(make([]byte, 2), uint64(version)) // the layout that recordVersion reads

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/compose"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/rawheader"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -54,7 +54,7 @@ func (s *Session) leaveInDrafts(t *transaction, err error) Copy {
 // before they are sent, so a user with a full mailbox could otherwise not send at all.
 func (s *Session) withExtraQuota() *Session {
 	extended := *s
-	if a := s.user.Account; a.Quota > 0 && s.cfg.Directory.Level() >= directory.LevelWriting {
+	if a := s.user.Account; a.Quota > 0 && feature.SentCopyOverQuota.On(s.cfg.Directory.Level()) {
 		extended.mail = s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota+s.cfg.MaxMessageBytes)
 	}
 	return &extended

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -99,7 +99,7 @@ func (v deletedHandler) recoverDeleted() error {
 	}
 	undelete := v.mail.Undelete
 	if v.r.PostForm.Get("to") == "inbox" {
-		if err := v.user().RequireLevel(directory.LevelPeople); err != nil {
+		if err := feature.UndeleteToInbox.Require(v.s.cfg.Directory.Level()); err != nil {
 			return err
 		}
 		undelete = v.mail.UndeleteToInbox

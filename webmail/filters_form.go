@@ -9,8 +9,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/bytesize"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/storage"
@@ -148,7 +148,7 @@ func (v filtersHandler) filterForm(page filterPage) (err error) {
 		return err
 	}
 	page.Parts, page.How, page.MaxText, page.NoForwarding = partNames, comparisons, rules.MaxText, !v.s.cfg.Directory.UserForwarding()
-	if v.s.cfg.Directory.Level() < directory.LevelPeople { // an earlier version could get the form, and would save "lacks" as "contains"
+	if !feature.BodyFilters.On(v.s.cfg.Directory.Level()) { // an earlier version could get the form, and would save "lacks" as "contains"
 		page.Parts = slices.DeleteFunc(slices.Clone(partNames), func(p partName) bool { return p.Part == rules.Body })
 		page.How = slices.DeleteFunc(slices.Clone(comparisons), func(c comparison) bool { return c.Not })
 	}
@@ -223,10 +223,10 @@ func (v filtersHandler) checkFilter(page *filterPage) (problem string, err error
 		}
 	}
 	set := rules.Set{*r}
-	if set.UsesBodyOrNot() && dir.Level() < directory.LevelPeople {
+	if set.UsesBodyOrNot() && !feature.BodyFilters.On(dir.Level()) {
 		return "Conditions on the body, “does not contain” and “is not” will be available when the server upgrade is complete.", nil
 	}
-	if set.Extended() && dir.Level() < directory.LevelTeam {
+	if set.Extended() && !feature.ExtendedFilters.On(dir.Level()) {
 		return "Conditions on headers, size and attachments, forwarding and deleting will be available when the server upgrade is complete.", nil
 	}
 	if err = set.Check(); err == nil && page.Forward != "" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // A forwardingPage is the data for the forwarding form.
@@ -40,7 +41,7 @@ func (v securityHandler) showForwarding() error {
 		page.Locked, f.To = "Your administrator has turned off forwarding.", nil
 	case !dir.UserForwarding():
 		page.Locked = "Only your administrator can change forwarding."
-	case dir.Level() < directory.LevelInbound:
+	case !feature.Forwarding.On(dir.Level()):
 		page.Locked = "Forwarding will be available when the server upgrade is complete."
 	}
 	names := make([]string, len(f.To))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/logon"
 )
@@ -199,7 +200,7 @@ func (v securityHandler) changePassword() error {
 }
 
 func (v securityHandler) addAppPassword() error {
-	if err := v.user().RequireLevel(directory.LevelSettings); err != nil {
+	if err := feature.Authenticators.Require(v.s.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	f := v.r.PostForm

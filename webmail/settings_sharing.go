@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // Sharing changes who has access to a user's mailbox, and records that in the audit log.
@@ -66,7 +67,7 @@ func (v securityHandler) sharingLocked() string {
 	switch {
 	case v.s.cfg.Sharing == nil:
 		return "Only your administrator can share this mailbox."
-	case v.s.cfg.Directory.Level() < directory.LevelTeam:
+	case !feature.Sharing.On(v.s.cfg.Directory.Level()):
 		return "Sharing will be available when the server upgrade is complete."
 	}
 	return ""

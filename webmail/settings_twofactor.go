@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/logon"
 )
@@ -60,7 +60,7 @@ func (v securityHandler) enableTwoFactor() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
-	if err := v.user().RequireLevel(directory.LevelSettings); err != nil {
+	if err := feature.Authenticators.Require(v.s.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	secret := strings.ReplaceAll(v.r.PostForm.Get("secret"), " ", "")

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -28,7 +28,7 @@ type snoozePage struct {
 
 // snooze snoozes a selection until the time in the form. If there is none, it asks for one.
 func (v listHandler) snooze(s *selection, form url.Values, next string) error {
-	if err := v.user().RequireLevel(directory.LevelPeople); err != nil {
+	if err := feature.Snooze.Require(v.s.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	if !form.Has("when") && !form.Has("at") {

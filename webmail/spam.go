@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/junk"
@@ -44,7 +44,8 @@ func (v spamHandler) spamForm(status int, page spamPage) error {
 	}
 	page.Filing, page.Marked = s.Filing() != junk.FilingOff, s.Marked
 	page.ClusterFiling, page.ExpiryDays = v.s.cfg.Directory.JunkSettings().Filing, v.junkExpiryDays()
-	page.MailingLists, page.CanAllowLists = s.MailingLists, v.user().RequireLevel(directory.LevelProtection) == nil
+	page.MailingLists = s.MailingLists
+	page.CanAllowLists = feature.SpamExceptions.On(v.s.cfg.Directory.Level())
 	for _, e := range s.User {
 		if e.List == junk.Block {
 			page.Blocked = append(page.Blocked, e.Sender)
@@ -59,7 +60,7 @@ func (v spamHandler) changeSpam() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
-	if err := v.user().RequireLevel(directory.LevelInbound); err != nil {
+	if err := feature.SpamFilter.Require(v.s.cfg.Directory.Level()); err != nil {
 		return err
 	}
 	ctx, form := v.r.Context(), v.r.PostForm

@@ -1,8 +1,8 @@
 package webmail
 
 import (
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/rawheader"
 	"github.com/covey-mail/covey/junk"
 )
@@ -10,7 +10,7 @@ import (
 // offeredList returns the mailing list that a user could exempt to keep such a message out of Spam,
 // or nil.
 func (v spamHandler) offeredList(d inbound.Decision, header []byte) *junk.MailingList {
-	if d.ListSigner == "" || v.user().RequireLevel(directory.LevelProtection) != nil {
+	if d.ListSigner == "" || !feature.SpamExceptions.On(v.s.cfg.Directory.Level()) {
 		return nil
 	}
 	list, err := junk.ParseMailingList(d.ListSigner, rawheader.Get(header, "List-Id"))
@@ -22,7 +22,7 @@ func (v spamHandler) offeredList(d inbound.Decision, header []byte) *junk.Mailin
 
 // changeMailingList adds or removes an exception to DMARC, and returns the confirmation.
 func (v spamHandler) changeMailingList() (string, error) {
-	if err := v.user().RequireLevel(directory.LevelProtection); err != nil {
+	if err := feature.SpamExceptions.Require(v.s.cfg.Directory.Level()); err != nil {
 		return "", err
 	}
 	ctx, form := v.r.Context(), v.r.PostForm

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -39,12 +40,10 @@ type response struct {
 	Learned quota    `json:"learned,omitzero"`
 }
 
-var errUnfinishedUpgrade = covey.Errorf(covey.Denied, "the spam filter needs every node to run this version of Covey; finish the upgrade first (see `covey status`)")
-
 // call runs an operation on this node's replica of a shard, or else on another replica.
 func (s *Service) call(ctx context.Context, req request) (resp response, err error) {
 	if !s.cfg.Supported() {
-		return resp, errUnfinishedUpgrade
+		return resp, feature.SpamFilter.Err()
 	}
 	timeout := readTimeout
 	if req.Op == opTrain || req.Op == opSeed || req.Op == opReset {

@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -35,7 +36,7 @@ func (s *Service) Seed(ctx context.Context, a directory.Account) ([2]int, error)
 // SeedAll is like Seed for every account.
 func (s *Service) SeedAll(ctx context.Context) ([2]int, error) {
 	if !s.protects() {
-		return [2]int{}, errUnfinishedUpgrade
+		return [2]int{}, feature.SpamAutolearn.Err()
 	}
 	s.refresh(ctx)
 	stored := s.state.Load().stored
@@ -56,7 +57,7 @@ func (s *Service) SeedAll(ctx context.Context) ([2]int, error) {
 // seedAccount takes the kinds of lessons of which the cluster does not store enough yet.
 func (s *Service) seedAccount(ctx context.Context, shard covey.ShardID, id covey.AccountID, stored quota) (quota, error) {
 	if !s.protects() {
-		return quota{}, errUnfinishedUpgrade
+		return quota{}, feature.SpamAutolearn.Err()
 	}
 	share := func(stored int) int {
 		if stored >= maxModelLessons || s.cfg.Replaced {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -20,8 +20,8 @@ type request struct {
 // Request makes a run due now, and returns without waiting for it. The run is made, retried and
 // reported like a scheduled one, by whichever node can reach the repository.
 func (s *Service) Request(ctx context.Context) (admin.BackupStatus, error) {
-	if s.cfg.Directory.Level() < directory.LevelPeople { // the node that has the repository might ignore it
-		return admin.BackupStatus{}, covey.Errorf(covey.Unavailable, "%w", covey.Bound("cannot request a backup: some nodes run an older version of Covey; upgrade them first"))
+	if err := feature.BackupRequests.Require(s.cfg.Directory.Level()); err != nil { // the node that has the repository might ignore it
+		return admin.BackupStatus{}, err
 	}
 	if err := s.cfg.Directory.Confirm(ctx); err != nil {
 		return admin.BackupStatus{}, err

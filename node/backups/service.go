@@ -25,6 +25,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/node/admin"
@@ -96,10 +97,7 @@ func (s *Service) active(set *setting) bool {
 
 // Supported returns an error until every node supports backups.
 func (s *Service) Supported() error {
-	if s.cfg.Directory.Level() < directory.LevelBackup {
-		return covey.Errorf(covey.Denied, "backups need every node to run this version of Covey; finish the upgrade first (see `covey status`)")
-	}
-	return nil
+	return feature.Backups.Require(s.cfg.Directory.Level())
 }
 
 var errNoSetting = covey.Errorf(covey.NotFound, "the cluster has no backup setting: create one with `covey backup set --to DEST --key-file FILE`")

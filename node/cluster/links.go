@@ -19,6 +19,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/folder"
@@ -170,7 +171,7 @@ func (l *Links) SetDirectory(d *directory.Service) { l.directory.Store(d) }
 // earlier versions exchanges.
 func (l *Links) Quiet() bool {
 	d := l.directory.Load()
-	return d != nil && d.Level() >= directory.LevelGrow
+	return d != nil && feature.QuietGroups.On(d.Level())
 }
 
 // Key returns this node's public key.

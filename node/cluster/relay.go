@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/relay"
 )
 
@@ -56,7 +56,7 @@ func (h sessionRouter) Home(ctx context.Context, service string, l relay.Login) 
 
 func (h sessionRouter) dialSession(ctx context.Context, leader covey.NodeID, service string, header []byte) (net.Conn, error) {
 	dial := h.Dial
-	if d := h.directory.Load(); d != nil && d.Level() >= directory.LevelPooledSessions {
+	if d := h.directory.Load(); d != nil && feature.PooledSessions.On(d.Level()) {
 		dial = h.DialPooled
 	}
 	c, err := dial(ctx, leader, service, header)

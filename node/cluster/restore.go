@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/replica"
@@ -118,7 +119,7 @@ func (n *Member) ownReport() nodeReport {
 // hasReturned reports whether a node is connected and runs a version that can report its copies.
 func (n *Member) hasReturned(id covey.NodeID) bool {
 	m, _ := n.directory.Node(id)
-	return n.links.Connected(id) && m.Level >= directory.LevelReserve
+	return n.links.Connected(id) && feature.ReservedIDs.On(m.Level)
 }
 
 func (n *Member) serveCopies(context.Context, covey.NodeID, []byte) ([]byte, error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // stampInterval is how often a node writes a new stamp, a marker that reveals a rollback of its
@@ -69,7 +70,7 @@ func (l *Links) recordStaleStamp(id covey.NodeID, has, known covey.DiskStamp, no
 // know about it, however often it restarts.
 func (n *Member) stampDisk(ctx context.Context) {
 	me, ok := n.directory.Node(n.folder.ID)
-	if n.links.cfg.alone() || !ok || me.State == directory.Removed || n.directory.Level() < directory.LevelStamps {
+	if n.links.cfg.alone() || !ok || me.State == directory.Removed || !feature.DiskStamps.On(n.directory.Level()) {
 		return
 	}
 	has := n.folder.Stamp()

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/replica"
 )
@@ -237,7 +237,7 @@ func (n *Member) watchQuota(ctx context.Context, id covey.NodeID) {
 	long := false // the last reply exceeded maxShortReply
 	for {
 		err := n.cfg.Quota.Watch(ctx, id, func(ctx context.Context, request []byte) ([]byte, error) {
-			if node, ok := n.directory.Node(id); !long && ok && node.Level >= directory.LevelOver {
+			if node, ok := n.directory.Node(id); !long && ok && feature.QuotaPolling.On(node.Level) {
 				reply, err := n.links.Poll(ctx, id, MethodOver, request)
 				if !errors.Is(err, covey.TooBig) {
 					return reply, err

@@ -23,6 +23,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/outbound/mx"
@@ -262,8 +263,8 @@ const (
 
 // add fills in the missing fields of key and stores it in the directory.
 func (k *Keeper) add(ctx context.Context, key directory.Key, private *rsa.PrivateKey, mode addMode) (directory.Key, error) {
-	if k.cfg.Directory.Level() < directory.LevelKeys {
-		return key, covey.Errorf(covey.Unavailable, "some nodes run a version of Covey without DKIM support; upgrade them first")
+	if err := feature.DKIM.Require(k.cfg.Directory.Level()); err != nil {
+		return key, err
 	}
 	domain, err := covey.ParseDomain(key.Domain)
 	if err != nil {
@@ -328,7 +329,7 @@ const awaitInterval = 100 * time.Millisecond
 func (k *Keeper) Await(ctx context.Context, domain string) (string, error) {
 	for {
 		name := k.Current(domain)
-		if name != "" || !k.cfg.Directory.Local(domain) || k.cfg.Directory.Level() < directory.LevelKeys || !k.canHaveKey(domain) {
+		if name != "" || !k.cfg.Directory.Local(domain) || !feature.DKIM.On(k.cfg.Directory.Level()) || !k.canHaveKey(domain) {
 			return name, nil
 		}
 		if !ctxtime.Sleep(ctx, awaitInterval) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/outbound/sign"
 )
@@ -48,7 +49,7 @@ func (k *Keeper) Run(ctx context.Context, tick <-chan time.Time) {
 }
 
 func (k *Keeper) maintain(ctx context.Context) error {
-	if !k.cfg.Leads() || k.cfg.Directory.Level() < directory.LevelKeys {
+	if !k.cfg.Leads() || !feature.DKIM.On(k.cfg.Directory.Level()) {
 		k.lastPass = passState{}
 		return nil
 	}
@@ -142,7 +143,7 @@ func (k *Keeper) published(ctx context.Context, key directory.Key) bool {
 // Reseal re-encrypts keys with this node's primary cluster secret if they are encrypted with one of
 // its other secrets. Once it has succeeded, those other secrets are no longer needed.
 func (k *Keeper) Reseal(ctx context.Context) error {
-	if k.cfg.Directory.Level() < directory.LevelKeys {
+	if !feature.DKIM.On(k.cfg.Directory.Level()) {
 		return nil // there are no keys yet
 	}
 	k.sealing.Lock()

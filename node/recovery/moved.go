@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // A node that is down does not learn that its replicas have been moved to other nodes. The shard map
@@ -92,7 +93,7 @@ type Tracker struct {
 func (t Tracker) Run(ctx context.Context) {
 	for range ctxtime.Every(ctx, trackInterval) {
 		// An older leader would not keep the record up to date.
-		if !t.Leads() || t.Directory.Level() < directory.LevelOwners {
+		if !t.Leads() || !feature.AccountReferences.On(t.Directory.Level()) {
 			continue
 		}
 		if err := t.update(ctx); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -107,7 +108,7 @@ func (p *Purger) report(ctx context.Context) error {
 	if err == nil {
 		err = j.SetText(ctx, earlyPurgeText, string(text))
 	}
-	if err == nil && j.Level() >= directory.LevelAdmin {
+	if err == nil && feature.AuditLog.On(j.Level()) {
 		err = j.RecordAudit(ctx, l.auditEntry(), 0)
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -21,9 +22,9 @@ type Setting struct {
 	Group   string // the heading under which the console shows it
 	Help    string
 	Type    Type
-	Default string // as Type.Parse accepts it
-	Level   uint32 // the cluster level that a change requires
-	Warning string // if set, the console shows it and asks for confirmation
+	Default string          // as Type.Parse accepts it
+	Feature feature.Feature // what a change requires
+	Warning string          // if set, the console shows it and asks for confirmation
 
 	LowerOnHost  bool // for a number: only the covey command may lower it
 	OperatorOnly bool // for an account option: domain admins may not set it

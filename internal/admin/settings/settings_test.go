@@ -174,8 +174,8 @@ func referenceRow(s Setting, noDefault string) string {
 	case "-1":
 		def = "the cluster's"
 	}
-	if s.Level > 0 {
-		level = fmt.Sprint(s.Level)
+	if s.Feature.Level() > 0 {
+		level = fmt.Sprint(s.Feature.Level())
 	}
 	if s.LowerOnHost {
 		help += " The console and the API can only raise it."

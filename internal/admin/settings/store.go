@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/covey-mail/covey"
@@ -110,13 +109,13 @@ func (s Store) apply(ctx context.Context, v Values) error {
 
 // isUnchangedAndTooNew lets a client send back all that it has read while the cluster is being upgraded.
 func (s Store) isUnchangedAndTooNew(setting Setting, value json.RawMessage) bool {
-	return s.Directory.Level() < setting.Level && bytes.Equal(value, setting.store.get())
+	return !setting.Feature.On(s.Directory.Level()) && bytes.Equal(value, setting.store.get())
 }
 
 func (s Store) permit(setting Setting, value json.RawMessage) error {
 	switch current := setting.store.get(); {
-	case s.Directory.Level() < setting.Level:
-		return covey.Errorf(covey.Unavailable, "%w", covey.Bound(fmt.Sprintf("cannot change %s: some nodes run an older version of Covey; upgrade them first", setting.Name)))
+	case !setting.Feature.On(s.Directory.Level()):
+		return covey.Errorf(covey.Unavailable, "%w", covey.Boundf("cannot change %s: %v", setting.Name, setting.Feature.Err()))
 	case s.Remote && setting.LowerOnHost && decode[int64](value) < decode[int64](current):
 		return covey.Errorf(covey.Denied, "%w", covey.Bound("this setting can be lowered only on a node, with covey cluster set --"+setting.Flag()))
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
 // Cluster returns the cluster settings, in the order of the command's help.
@@ -25,7 +26,7 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 		Warning: "Replicas will be copied or deleted to match, as far as there are enough nodes. With one replica, a failed disk loses mail.",
 		store:   batched(func() int { return d.Settings().Replicas }, func(n int) { batch.Replicas = &n }),
 	}, {
-		Name: "shards", Label: "Shards", Group: replication, Type: number(), Default: "16", Level: directory.LevelGrow,
+		Name: "shards", Label: "Shards", Group: replication, Type: number(), Default: "16", Feature: feature.NewShards,
 		Help:    "Number of mailbox shards, which can only be raised. Existing accounts stay where they are until covey cluster rebalance.",
 		Warning: "Shards cannot be removed again.",
 		store:   stored(func() int { return int(d.Growth().Shards) }, s.AddShards),
@@ -35,46 +36,46 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 		Warning: "If a restart takes longer than this, all of the node's mail is copied to other nodes.",
 		store:   batched(func() int64 { return inSeconds(d.Settings().RebuildAfter) }, func(n int64) { batch.RebuildAfter = new(fromSeconds(n)) }),
 	}, {
-		Name: "leader_zone", Label: "Leader zone", Group: replication, Type: text("ZONE"), Level: directory.LevelStandby,
+		Name: "leader_zone", Label: "Leader zone", Group: replication, Type: text("ZONE"), Feature: feature.LeaderZone,
 		Help:    "Keep the leaders of all shards on the nodes in this zone while they are healthy; empty to spread them over all nodes.",
 		Warning: "The users of each shard whose leader moves have to reconnect.",
 		store:   stored(d.LeaderZone, d.SetLeaderZone),
 	}, {
-		Name: "keep_deleted", Label: "Keep deleted mail", Group: accounts, Type: retention(), Default: "7d", Level: directory.LevelBackup,
+		Name: "keep_deleted", Label: "Keep deleted mail", Group: accounts, Type: retention(), Default: "7d", Feature: feature.KeepDeleted,
 		Help:        "Keep deleted mail and removed accounts for this long, such as 7d, so that covey undelete can recover them; 0 or off to delete them immediately.",
 		LowerOnHost: true, // it purges recoverable mail, which a stolen session or token must not be able to do
 		store:       batched(func() int64 { return inSeconds(d.Settings().KeepDeleted) }, func(n int64) { batch.KeepDeleted = new(fromSeconds(n)) }),
 	}, {
-		Name: "compression", Label: "Compress stored mail", Group: "Disk space", Type: onOff(), Default: "on", Level: directory.LevelCompression,
+		Name: "compression", Label: "Compress stored mail", Group: "Disk space", Type: onOff(), Default: "on", Feature: feature.Compression,
 		Help:  "Compress the log in the background. Older releases cannot read the result. While this is off, compaction and erasure write mail back uncompressed, so an erasure grows the log to its uncompressed size.",
 		store: switched(d.Compression, d.EnableCompression, d.DisableCompression),
 	}, {
-		Name: "admin_two_factor", Label: "Two-factor authentication for administrators", Group: accounts, Type: onOff(), Default: "off", Level: directory.LevelAdmin,
+		Name: "admin_two_factor", Label: "Two-factor authentication for administrators", Group: accounts, Type: onOff(), Default: "off", Feature: feature.AdminTwoFactor,
 		Help:    "Require two-factor authentication for accounts that have a role. Their mail clients then need app passwords.",
 		Warning: "While it is on, administrators who have not set it up, including you, must do so before they can continue, and their mail clients need app passwords.",
 		store: stored(d.AdminsRequireTwoFactor, func(ctx context.Context, on bool) error {
 			return d.RequireTwoFactor(ctx, directory.RequireTwoFactor{Required: on})
 		}),
 	}, {
-		Name: "user_forwarding", Label: "Forwarding by users", Group: accounts, Type: onOff(), Default: "on", Level: directory.LevelInbound,
+		Name: "user_forwarding", Label: "Forwarding by users", Group: accounts, Type: onOff(), Default: "on", Feature: feature.Forwarding,
 		Help:  "Let users forward their own mail in webmail. Turning this off also suspends the forwarding that they have set up.",
 		store: switched(d.UserForwarding, d.AllowUserForwarding, d.ForbidUserForwarding),
 	}, {
-		Name: "junk_filing", Label: "File spam in Junk", Group: incoming, Type: onOff(), Default: "on", Level: directory.LevelInbound,
+		Name: "junk_filing", Label: "File spam in Junk", Group: incoming, Type: onOff(), Default: "on", Feature: feature.SpamFilter,
 		Help: "File spam in Junk (on), or only add a header to it (off).",
 		store: stored(func() bool { return d.JunkSettings().Filing },
 			func(ctx context.Context, on bool) error { return d.SetJunk(ctx, directory.SetJunk{Filing: &on}) }),
 	}, {
-		Name: "junk_expiry", Label: "Delete old mail from Junk", Group: incoming, Type: onOff(), Default: "on", Level: directory.LevelInbound,
+		Name: "junk_expiry", Label: "Delete old mail from Junk", Group: incoming, Type: onOff(), Default: "on", Feature: feature.SpamFilter,
 		Help: "Delete messages 30 days after they enter Junk or this is turned on, whichever is later.",
 		store: stored(func() bool { return !d.JunkSettings().ExpirySince.IsZero() },
 			func(ctx context.Context, on bool) error { return d.SetJunk(ctx, directory.SetJunk{Expiry: &on}) }),
 	}, {
-		Name: "spam_signals", Label: "Spam signals", Group: incoming, Type: onOff(), Default: "on", Level: directory.LevelProtection,
+		Name: "spam_signals", Label: "Spam signals", Group: incoming, Type: onOff(), Default: "on", Feature: feature.SpamSignals,
 		Help:  "Treat mail as spam if several signals agree, such as no reverse DNS, an invalid HELO name and failed SPF.",
 		store: switched(d.SpamSignals, d.EnableSpamSignals, d.DisableSpamSignals),
 	}, {
-		Name: "spam_autolearn", Label: "Automatic spam learning", Group: incoming, Type: onOff(), Default: "on", Level: directory.LevelProtection,
+		Name: "spam_autolearn", Label: "Automatic spam learning", Group: incoming, Type: onOff(), Default: "on", Feature: feature.SpamAutolearn,
 		Help: "Let the spam filter learn from imports, and from mail that users have read and kept while it lacks examples of good mail.",
 		store: stored(func() bool {
 			on, _ := d.SpamAutolearn()
@@ -86,31 +87,31 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 			return d.DisableSpamAutolearn(ctx)
 		}),
 	}, {
-		Name: "authserv_id", Label: "Name in Authentication-Results", Group: incoming, Type: text("NAME"), Level: directory.LevelTexts,
+		Name: "authserv_id", Label: "Name in Authentication-Results", Group: incoming, Type: text("NAME"), Feature: feature.ClusterSettings,
 		Help:  "Name of the cluster in Authentication-Results headers; empty for the host name of its first node.",
 		store: stored(func() string { return d.AuthservID(s.Hostname) }, d.SetAuthservID),
 	}, {
-		Name: "hourly_send_limit", Label: "External recipients per account per hour", Group: "Sending limits", Type: limit(), Default: "default", Level: directory.LevelProtection,
+		Name: "hourly_send_limit", Label: "External recipients per account per hour", Group: "Sending limits", Type: limit(), Default: "default", Feature: feature.SendLimits,
 		Help:  "Hold an account's outbound mail above this many external recipients in an hour: a number, none (0 in JSON), or default (-1 in JSON), which is 1000 unless outbound_recipients is raised or off.",
 		store: s.sendLimit(func(l *directory.SendLimits) *int { return &l.Hourly }),
 	}, {
-		Name: "daily_send_limit", Label: "External recipients per account per day", Group: "Sending limits", Type: limit(), Default: "default", Level: directory.LevelProtection,
+		Name: "daily_send_limit", Label: "External recipients per account per day", Group: "Sending limits", Type: limit(), Default: "default", Feature: feature.SendLimits,
 		Help:  "Hold an account's outbound mail above this many external recipients in a day: a number, none (0 in JSON), or default (-1 in JSON), which is 3000 unless outbound_recipients is raised or off.",
 		store: s.sendLimit(func(l *directory.SendLimits) *int { return &l.Daily }),
 	}, {
-		Name: "bounce_limit", Label: "Percentage of recipients that may bounce", Group: "Sending limits", Type: limit(), Default: "default", Level: directory.LevelProtection,
+		Name: "bounce_limit", Label: "Percentage of recipients that may bounce", Group: "Sending limits", Type: limit(), Default: "default", Feature: feature.SendLimits,
 		Help:  "Hold an account's outbound mail if more than this percentage of its recipients, and at least 50, bounce in a day: a number, none (0 in JSON), or default (-1 in JSON), which is 30 unless outbound_recipients is off.",
 		store: s.sendLimit(func(l *directory.SendLimits) *int { return &l.Bounces }),
 	}, {
-		Name: "client_hostname", Label: "Host name for mail clients", Group: public, Type: text("NAME"), Level: directory.LevelInbound, Warning: newPolicy,
+		Name: "client_hostname", Label: "Host name for mail clients", Group: public, Type: text("NAME"), Feature: feature.ClientHostname, Warning: newPolicy,
 		Help:  "Host name that mail clients are told to use, which should resolve to all nodes; empty for each node's own name.",
 		store: stored(d.ClientHostname, d.SetClientHostname),
 	}, {
-		Name: "mta_sts", Label: "MTA-STS mode", Group: public, Type: text("MODE", "testing", "enforce", "none"), Default: "testing", Level: directory.LevelInbound, Warning: newPolicy,
+		Name: "mta_sts", Label: "MTA-STS mode", Group: public, Type: text("MODE", "testing", "enforce", "none"), Default: "testing", Feature: feature.MTASTS, Warning: newPolicy,
 		Help:  "Mode of the MTA-STS policy for your domains: testing, enforce or none.",
 		store: stored(d.MTASTS, d.SetMTASTS),
 	}, {
-		Name: "time_zone", Label: "Time zone", Group: incoming, Type: text("ZONE"), Default: "UTC", Level: directory.LevelTimeZone,
+		Name: "time_zone", Label: "Time zone", Group: incoming, Type: text("ZONE"), Default: "UTC", Feature: feature.TimeZone,
 		Help:  "Time zone of the dates in Sieve scripts, such as Europe/Berlin. A new cluster has that of its first node.",
 		store: stored(d.TimeZone, d.SetTimeZone),
 	}}, s.securitySettings()...)
@@ -121,20 +122,20 @@ func (s Store) securitySettings() []Setting {
 	const group = "Passwords and privacy"
 	d := s.Directory
 	return []Setting{{
-		Name: "min_password_length", Label: "Minimum password length", Group: group, Type: number(), Default: "8", Level: directory.LevelPeople,
+		Name: "min_password_length", Label: "Minimum password length", Group: group, Type: number(), Default: "8", Feature: feature.PasswordPolicy,
 		Help:  "Minimum number of characters in a new password, from 8 to 64. Existing passwords keep working.",
 		store: stored(func() int { return d.PasswordPolicy().MinLength }, d.SetMinPasswordLength),
 	}, {
-		Name: "strict_passwords", Label: "Strict password policy", Group: group, Type: onOff(), Default: "off", Level: directory.LevelPeople,
+		Name: "strict_passwords", Label: "Strict password policy", Group: group, Type: onOff(), Default: "off", Feature: feature.PasswordPolicy,
 		Help:  "Reject short and common passwords in the covey command, the API and imports too. The console and webmail always reject them.",
 		store: switched(d.StrictPasswords, d.EnableStrictPasswords, d.DisableStrictPasswords),
 	}, {
-		Name: "trace_subjects", Label: "Subjects in traces", Group: group, Type: onOff(), Default: "off", Level: directory.LevelPeople,
+		Name: "trace_subjects", Label: "Subjects in traces", Group: group, Type: onOff(), Default: "off", Feature: feature.TraceSubjects,
 		Help:    "Record the subjects of new messages in the mail log, and show them in traces.",
 		Warning: "While it is on, administrators can read the subjects of the mail that they can trace. Subjects stay in the mail log until it is rotated.",
 		store:   switched(d.TraceSubjects, d.EnableTraceSubjects, d.DisableTraceSubjects),
 	}, {
-		Name: "webmail_url", Label: "Webmail URL", Group: "Accounts", Type: text("URL"), Level: directory.LevelPeople,
+		Name: "webmail_url", Label: "Webmail URL", Group: "Accounts", Type: text("URL"), Feature: feature.WebmailURL,
 		Help:  "Address of webmail in invitation links, such as https://mail.example.org; empty to use the host name for mail clients and the HTTPS port.",
 		store: stored(d.WebmailURL, d.SetWebmailURL),
 	}}
@@ -150,7 +151,7 @@ func Account() []Setting {
 		Name: "disabled", Label: "Disabled", Type: onOff(), Default: "off",
 		Help: "Disable login. The account still receives mail.",
 	}, {
-		Name: "migrating", Label: "Migrating", Type: onOff(), Default: "off", Level: directory.LevelBackup, OperatorOnly: true,
+		Name: "migrating", Label: "Migrating", Type: onOff(), Default: "off", Feature: feature.MigratingAccounts, OperatorOnly: true,
 		Help:    "Defer the account's mail and logins, as covey import does between passes.",
 		Warning: "While this is on, the user cannot log in and new mail is deferred. An import that is in progress relies on that.",
 	}, {
@@ -160,7 +161,7 @@ func Account() []Setting {
 		Name: "no_app_passwords", field: "noAppPasswords", Label: "Remove app passwords", Type: onOff(),
 		Help: "Delete the account's existing app passwords. The user can create new ones.",
 	}, {
-		Name: "no_filters", field: "noFilters", Label: "Turn off filters", Type: onOff(), Level: directory.LevelTeam, OperatorOnly: true,
+		Name: "no_filters", field: "noFilters", Label: "Turn off filters", Type: onOff(), Feature: feature.DisableFilters, OperatorOnly: true,
 		Help:    "Turn off the account's filters and Sieve script. They are kept, and the user can turn them on again.",
 		Warning: "New mail will no longer be filed, redirected or discarded by them.",
 	}}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/peers"
@@ -170,7 +171,7 @@ func (s *Service) call(ctx context.Context, m directory.Node, req request) (repo
 		return s.serve(ctx, req)
 	case !s.cfg.Connected(m.ID):
 		return report{}, covey.Errorf(covey.Unavailable, "the node is down")
-	case m.Level < directory.LevelCompression:
+	case !feature.Compression.On(m.Level):
 		return report{}, covey.Errorf(covey.Unavailable, "the node runs an older release (%s)", m.Version)
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/hostname"
@@ -181,7 +182,7 @@ func noAddressNote(ctx context.Context, dns *mx.Resolver, name string) string {
 // unnamedNote explains why the records of a node are missing.
 func unnamedNote(m directory.Node, alive bool) string {
 	switch {
-	case alive && m.Level < directory.LevelKeys:
+	case alive && !feature.HostNameReports.On(m.Level):
 		return fmt.Sprintf("node %s runs an earlier version that does not report its host name, so its records are missing: run this command again after upgrading it", m.ID)
 	case alive:
 		return fmt.Sprintf("node %s did not respond in time, so its records are missing: run this command again", m.ID)
@@ -197,7 +198,7 @@ func (c *Checker) sources(ctx context.Context) map[covey.NodeID][]netip.Addr {
 		if m.ID == c.cfg.Self {
 			return c.cfg.Sources(ctx), nil
 		}
-		if m.Level < directory.LevelKeys || c.cfg.Links.KnownDead(m.ID) {
+		if !feature.HostNameReports.On(m.Level) || c.cfg.Links.KnownDead(m.ID) {
 			return nil, peers.ErrSkipped
 		}
 		b, err := c.cfg.Links.Call(ctx, m.ID, cluster.MethodSources)

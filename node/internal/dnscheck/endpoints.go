@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/autoconfig"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/peers"
@@ -34,7 +35,7 @@ func (c *Checker) serveEndpoint(context.Context, covey.NodeID, []byte) ([]byte, 
 // Endpoints returns the endpoints of the members that respond, in the order of Directory.Nodes.
 func (c *Checker) Endpoints(ctx context.Context) []Endpoint {
 	others := peers.QueryOthers(ctx, c.cfg.Peers, func(ctx context.Context, m directory.Node) (Endpoint, error) {
-		if c.cfg.Directory.Level() < directory.LevelInbound || c.cfg.Links.KnownDead(m.ID) {
+		if !feature.ClientHostname.On(c.cfg.Directory.Level()) || c.cfg.Links.KnownDead(m.ID) {
 			return Endpoint{}, peers.ErrSkipped
 		}
 		return peers.Method[admin.Empty, Endpoint](cluster.MethodEndpoint).Call(ctx, c.cfg.Peers, m.ID, admin.Empty{})

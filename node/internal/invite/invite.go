@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey/autoconfig"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -67,8 +68,8 @@ func (s *Service) newBatch(ctx context.Context, by directory.Issuer, expires tim
 }
 
 func (s *Service) catchUp(ctx context.Context) error {
-	if s.dir.Level() < directory.LevelPeople {
-		return directory.ErrUpgradeForInvitations
+	if err := feature.Invitations.Require(s.dir.Level()); err != nil {
+		return err
 	}
 	return s.dir.CatchUp(ctx) // an address may just have changed hands on another node
 }

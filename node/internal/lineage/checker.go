@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/replica"
@@ -201,5 +201,5 @@ func (c *Checker) AdmitNode(from covey.NodeID) error {
 }
 
 func (c *Checker) requiresCheck() bool {
-	return !c.cfg.Accepting && c.engine.Directory.Level() >= directory.LevelLineage
+	return !c.cfg.Accepting && feature.Lineage.On(c.engine.Directory.Level())
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/admin"
@@ -73,16 +74,14 @@ func New(cfg Config) *Service {
 	return s
 }
 
-var errUpgrading = covey.Errorf(covey.Unavailable, "%w", covey.Bound("some nodes run an older version of Covey; until they are upgraded, disable the account instead"))
-
 // lookup returns the current credentials of an account or, without a quorum, the last known ones.
 func (s *Service) lookup(ctx context.Context, address string) (directory.Credentials, error) {
 	addr, err := covey.ParseAddress(address)
 	if err != nil {
 		return directory.Credentials{}, err
 	}
-	if s.dir.Level() < directory.LevelProtection {
-		return directory.Credentials{}, errUpgrading
+	if err := feature.SecureAccount.Require(s.dir.Level()); err != nil {
+		return directory.Credentials{}, err
 	}
 	catchUp, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()

@@ -26,6 +26,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -178,7 +179,7 @@ func (s *Service) NoteResults(id covey.AccountID, delivered, bounced int) {
 // report completes r and sends it to the leader, unless the account has neither limits nor a hold.
 func (s *Service) report(ctx context.Context, r report) (res reply) {
 	d := s.cfg.Directory
-	if d.Level() < directory.LevelProtection {
+	if !feature.SendLimits.On(d.Level()) {
 		return res
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)

@@ -7,6 +7,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/admin/setupfile"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 	"github.com/covey-mail/covey/node/internal/invite"
@@ -54,8 +55,8 @@ func (p *plan) planInvitation(ctx context.Context, a *account) {
 
 // checkInvitation makes the checks of the operation that depend on the file's domains and settings.
 func (p *plan) checkInvitation(ctx context.Context, a *account, r admin.InviteRequest) error {
-	if p.Directory.Level() < directory.LevelPeople {
-		return directory.ErrUpgradeForInvitations
+	if err := feature.Invitations.Require(p.Directory.Level()); err != nil {
+		return err
 	}
 	if r.To != "" {
 		to := p.canonical(r.To)

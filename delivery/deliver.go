@@ -174,6 +174,24 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	return rec, nil
 }
 
+// receive reads a message into up, and passes it through Config.VirusCheck. The check runs here, and
+// not with the spam checks, because SMTP, LMTP, submission and webmail all come through Deliver.
+func (s *Service) receive(ctx context.Context, e Envelope, up *mailbox.Upload, data io.Reader) error {
+	if s.cfg.VirusCheck == nil {
+		up.Use(e.Admission)
+		return up.ReadFrom(ctx, data)
+	}
+	if e.Admission == nil {
+		admission, err := s.cfg.Mailboxes.Admit(ctx)
+		if err != nil {
+			return err
+		}
+		e.Admission = admission
+	}
+	up.Use(e.Admission)
+	return s.readAndScan(ctx, e, up, data)
+}
+
 // makePlan splits a transaction by shard.
 func (s *Service) makePlan(e Envelope) (*plan, error) {
 	p := &plan{from: e.From.String()}

@@ -8,23 +8,12 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 )
 
-// receive reads a message into up, and passes it through Config.VirusCheck. The check runs here, and
-// not with the spam checks, because SMTP, LMTP, submission and webmail all come through Deliver.
-func (s *Service) receive(ctx context.Context, e Envelope, up *mailbox.Upload, data io.Reader) (err error) {
-	if s.cfg.VirusCheck == nil {
-		up.Use(e.Admission)
-		return up.ReadFrom(ctx, data)
-	}
-	admission := e.Admission
-	if admission == nil {
-		if admission, err = s.cfg.Mailboxes.Admit(ctx); err != nil {
-			return err
-		}
-	}
-	up.Use(admission)
+// readAndScan reads a message into up, and returns the verdict of Config.VirusCheck on it. The scan
+// reserves its memory from e.Admission, which must be set.
+func (s *Service) readAndScan(ctx context.Context, e Envelope, up *mailbox.Upload, data io.Reader) error {
 	scanCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	scan := s.cfg.VirusCheck.Begin(scanCtx, &inbound.Envelope{ID: up.ID().String(), From: e.From, Reserve: admission.Extend})
+	scan := s.cfg.VirusCheck.Begin(scanCtx, &inbound.Envelope{ID: up.ID().String(), From: e.From, Reserve: e.Admission.Extend})
 	if scan == nil {
 		return up.ReadFrom(ctx, data)
 	}

@@ -58,6 +58,7 @@ func commandsIn(line string) (list [][]string) {
 // unknownWord returns the first command or flag that the program does not have, empty if all
 // are there.
 func unknownWord(node *kong.Node, words []string) string {
+	words, _ = helpRequest(words)
 	for _, w := range words {
 		name, ok := strings.CutPrefix(strings.Trim(w, ",.:[]"), "--")
 		if !ok {

@@ -28,6 +28,7 @@ import (
 // version is set by the linker; see programVersion.
 var version string
 
+// commands is the command table. A new command also needs a place in overview.
 type commands struct {
 	Demo    demoCmd    `cmd:"" help:"Run a temporary node on unprivileged ports, with sample accounts."`
 	Init    initCmd    `cmd:"" help:"Set up a new server: write the configuration, create a domain and an account, and print the DNS records."`
@@ -93,9 +94,7 @@ func run(ctx context.Context, args []string, io stdio) int {
 		return paperPart(ctx, args[2:], io)
 	}
 	io.out, io.err = printer{w: io.out}, printer{w: io.err}
-	if len(args) > 0 && args[0] == "help" {
-		args = append(slices.Clone(args[1:]), "--help")
-	}
+	args, help := helpRequest(args)
 	args = joinNegative(flagsLast(args))
 	for _, w := range unknownVariables(os.Environ()) {
 		io.warn("%s", w)
@@ -103,7 +102,7 @@ func run(ctx context.Context, args []string, io stdio) int {
 	exit := -1
 	parser, err := kong.New(newCommands(), kong.Name("covey"), kong.Description("A clustered mail server."),
 		kong.Writers(io.out, io.err), kong.Exit(func(code int) { exit = code }),
-		kong.BindTo(ctx, (*context.Context)(nil)), kong.Bind(io))
+		kong.BindTo(ctx, (*context.Context)(nil)), kong.Bind(io), kong.Help(help))
 	if err != nil {
 		panic(err) // the command table above is wrong
 	}
@@ -113,7 +112,7 @@ func run(ctx context.Context, args []string, io stdio) int {
 		return exit
 	}
 	if err != nil {
-		fmt.Fprintf(io.err, "covey: %s\nSee: covey help%s\n", explain(err, args), commandOf(err))
+		printParseError(io.err, err, args)
 		return 2
 	}
 	ensureTempDir(kctx.Selected())

@@ -65,7 +65,7 @@ func commandReference(t *testing.T) string {
 	b.WriteString(`# Command reference
 
 Most commands connect to the running node on this host and act on the whole cluster. Run them as root
-or as the node's user. The same help is available from ` + "`covey --help`" + `. For the configuration file, see the
+or as the node's user. The same help is available from ` + "`covey help --all` and `covey help COMMAND`" + `. For the configuration file, see the
 [configuration reference](configuration.md).
 
 The exit status is 0 on success, 1 on failure and 2 for a usage error. The delivery agent has

@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/users"
 )
 
 const (
@@ -202,7 +203,7 @@ func auditFields[Req any](s *Server, req Req) map[string]string {
 // malformed line may start with a password.
 func (s *Server) importedAddresses(r admin.ImportRequest) (list string) {
 	for i := range r.Lines {
-		if addr, ok := importedAddress(r, i); ok && s.cfg.Directory.Local(addr.Domain) {
+		if addr, ok := users.ImportedAddress(r, i); ok && s.cfg.Directory.Local(addr.Domain) {
 			if list += addr.String() + " "; len(list) > maxAuditValue {
 				break
 			}

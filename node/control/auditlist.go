@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/naming"
 )
 
 // Limits of an audit log query, in entries.
@@ -65,11 +66,11 @@ func (s *Server) searchAudit(ctx context.Context, r admin.AuditRequest, visible 
 // withStoredDomain converts an internationalized domain, alone or in an address, to the directory's
 // form. The log has names as they were typed.
 func (s *Server) withStoredDomain(name string) string {
-	domain := domainOf(name)
+	domain := naming.DomainOf(name)
 	if !directory.International(domain) {
 		return name
 	}
-	return strings.TrimSuffix(name, domain) + s.DomainName(domain)
+	return strings.TrimSuffix(name, domain) + s.domains.DomainName(domain)
 }
 
 func describeAudit(e directory.AuditEntry) admin.AuditEntry {
@@ -82,7 +83,7 @@ func describeAudit(e directory.AuditEntry) admin.AuditEntry {
 func matchesAudit(r *admin.AuditRequest, e *admin.AuditEntry) bool {
 	return (r.Who == "" || strings.EqualFold(r.Who, e.Who)) &&
 		(r.Operation == "" || strings.HasPrefix(e.Operation+".", r.Operation+".")) &&
-		(r.Target == "" || strings.EqualFold(r.Target, e.Target) || matchesAddress(r.Target, e.Target, "")) &&
+		(r.Target == "" || strings.EqualFold(r.Target, e.Target) || naming.MatchesAddress(r.Target, e.Target, "")) &&
 		(!r.Failed || e.Outcome != directory.AuditOK) &&
 		!e.Time.Before(r.Since.Truncate(time.Second)) && (r.Until.IsZero() || e.Time.Before(r.Until))
 }

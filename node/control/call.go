@@ -35,21 +35,13 @@ const (
 	combines
 )
 
-// An operation is a row of the table of operations.
+// An operation is a row that is bound to a Server.
 type operation struct {
 	access access
 	scoped bool // domain admins may call it
 
 	call   any // the Operation, wrapped in the checks and the audit log; its type depends on the operation
 	handle func(*http.ServeMux)
-}
-
-// add adds an operation to the table. If limit is nil, domain admins may not call it.
-func add[Req, Resp any](s *Server, op ops.Op[Req, Resp], a access, method Operation[Req, Resp], limit scoped[Req, Resp]) {
-	name := string(op)
-	r := &rule[Req, Resp]{s, name, a, method, limit}
-	call := r.call
-	s.operations[name] = operation{access: a, scoped: limit != nil, call: call, handle: func(mux *http.ServeMux) { admin.Handle(mux, name, call) }}
 }
 
 // A rule applies a row of the table to requests.

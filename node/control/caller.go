@@ -47,4 +47,20 @@ func CallerOf(ctx context.Context) Caller {
 }
 
 // seesInternals reports whether the caller may see internal errors, which can name files and nodes.
-func (c Caller) seesInternals() bool { return c.Role != admin.DomainAdmin && c.Role != admin.ReadOnly }
+func seesInternals(ctx context.Context) bool {
+	role := CallerOf(ctx).Role
+	return role != admin.DomainAdmin && role != admin.ReadOnly
+}
+
+func callerRole(ctx context.Context) admin.Role { return CallerOf(ctx).Role }
+
+func usesConsole(ctx context.Context) bool { return CallerOf(ctx).Via == ViaConsole }
+
+// callerDomains returns the domains of a domain admin. Other callers are not limited.
+func callerDomains(ctx context.Context) (domains []string, limited bool) {
+	c := CallerOf(ctx)
+	if c.Role != admin.DomainAdmin {
+		return nil, false
+	}
+	return c.Domains, true
+}

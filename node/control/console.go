@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/node/admin"
 )
 
 // The methods in this file check no caller. They serve every role of the console, and reveal nothing
@@ -13,9 +12,6 @@ import (
 
 // KeepDeleted returns how long deleted mail and removed accounts can be recovered, or 0 if they cannot.
 func (s *Server) KeepDeleted() time.Duration { return s.cfg.Directory.Settings().KeepDeleted }
-
-// OutboundHold returns the cluster-wide hold on outbound mail, or nil if there is none.
-func (s *Server) OutboundHold() *admin.OutboundHold { return s.outboundHold() }
 
 // An OwnAction is something that admins of every role can do to their own account in the console.
 // Its value is the operation in the audit log.
@@ -44,5 +40,5 @@ func (s *Server) EndOwnWebmailSessions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.endBrowserSessions(ctx, a.Address)
+	return s.logins.EndBrowserSessions(ctx, a.Address)
 }

@@ -1,28 +1,34 @@
-// Package control implements the administrative operations of a cluster. Each operation is a method
-// of Server that any front end can call, using the types in node/admin. It works on any node and
-// applies to the whole cluster; the Server queries other nodes where necessary.
+// Package control decides who may run the administrative operations of a cluster, and records them
+// in the audit log. An operation uses the types in node/admin, works on any node, and applies to the
+// whole cluster. The work is done by one service per subject, in node/internal.
 //
 // Front ends run operations with Run or Call, which check the Caller's role and write the audit log.
-// The table in operations.go has the rule for each operation, and Handler serves the same table on
-// the admin socket. The methods themselves check nothing: they are for the node's own use.
+// Handler serves the same operations on the admin socket. The methods of Server that are named after
+// operations check nothing: they are for the node's own use.
 //
 // OutboundQueue and WaitForMove combine many short requests into one long operation. They run in
 // the caller, either directly on a Server or over the admin socket, so the command line tool also
 // works with nodes of other versions.
+//
+// To read the code, start with these files:
+//
+//   - services.go creates the services.
+//   - operations.go builds the table of operations. Each ops_*.go file has the rows of one subject,
+//     and its rules for domain admins.
+//   - call.go applies a row to a request.
+//   - lifecycle.go lists what happens when an account is renamed, disabled, handed over or removed.
 package control
 
 import (
 	"context"
 	"log/slog"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound/spam"
-	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/junk"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
@@ -35,12 +41,7 @@ import (
 	"github.com/covey-mail/covey/node/doctor"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/compaction"
-	"github.com/covey-mail/covey/node/internal/dnscheck"
-	"github.com/covey-mail/covey/node/internal/importjob"
-	"github.com/covey-mail/covey/node/internal/mailcopy"
-	"github.com/covey-mail/covey/node/internal/peers"
-	"github.com/covey-mail/covey/node/internal/secure"
-	"github.com/covey-mail/covey/node/internal/undelete"
+	"github.com/covey-mail/covey/node/internal/lifecycle"
 	"github.com/covey-mail/covey/node/keys"
 	"github.com/covey-mail/covey/node/maillog"
 	"github.com/covey-mail/covey/node/route"
@@ -51,7 +52,6 @@ import (
 	"github.com/covey-mail/covey/sso"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
-	"github.com/covey-mail/covey/transfer"
 )
 
 // A Config holds the dependencies of a Server. All fields are required.
@@ -121,74 +121,31 @@ type Config struct {
 	RecheckSessions func()
 }
 
+// An Operation is a method of a service, or a call of that method over the admin socket.
+type Operation[Req, Resp any] = func(context.Context, Req) (Resp, error)
+
 // A Server carries out administrative operations. It is safe for concurrent use.
 type Server struct {
-	cfg    Config
-	log    *slog.Logger
-	peers  *peers.Client
-	clocks clocks
-	audit  auditState
-
-	dns      *dnscheck.Checker
-	undelete *undelete.Service
-	secure   *secure.Service
-	removals removals
-
-	compaction *compaction.Service
-	imports    *importjob.Runner
-	mailCopies *mailcopy.Service
-
-	transfer   *transfer.Server
-	moving     sync.Map             // the progress (admin.Move) of each MoveUser, by address
+	cfg        Config
+	log        *slog.Logger
+	audit      auditState
 	operations map[string]operation // by name; not changed after New
+	steps      lifecycle.Steps      // not changed after New
+	services
 }
-
-// The peer methods whose requests and responses are JSON.
-const (
-	statsMethod      = peers.Method[admin.HistoryRequest, []admin.Point](cluster.MethodStats)
-	diskUsageMethod  = peers.Method[admin.Empty, *admin.DiskUsage](cluster.MethodDiskUsage)
-	healthMethod     = peers.Method[admin.Empty, admin.Health](cluster.MethodHealth)
-	traceMethod      = peers.Method[maillog.Query, traceReply](cluster.MethodTrace)
-	outgoingMethod   = peers.Method[admin.OutgoingRequest, admin.OutgoingPage](cluster.MethodLeaving)
-	sessionsMethod   = peers.Method[sessionsQuery, history.Logons](cluster.MethodSessions)
-	endSessionMethod = peers.Method[sessionRef, admin.Done](cluster.MethodEndSession)
-)
 
 // New returns a Server and registers its handlers for requests from other nodes.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, log: cfg.Logger.With("component", "node")}
-	s.peers = peers.New(peers.Config{Self: cfg.Folder.ID, Hostname: cfg.Hostname, Links: cfg.Links, Directory: cfg.Directory})
-	s.dns = dnscheck.New(dnscheck.Config{
-		Self: cfg.Folder.ID, Links: cfg.Links, Peers: s.peers, Directory: cfg.Directory, Keys: cfg.Keys,
-		Listening: cfg.Listening, Endpoint: cfg.Endpoint, Sources: cfg.Sources, Resolver: cfg.Resolver, Smarthost: cfg.Smarthost,
-	})
-	s.undelete = undelete.New(undelete.Config{
-		Directory: cfg.Directory, Transfer: s.Transfer, Logger: s.log,
-		DropMail: s.dropMail, DropSessions: s.dropEndedSessions, ReviewScheduled: s.reviewScheduled, IsExternal: s.isExternalAccount,
-	})
-	s.imports = importjob.New(cfg.Folder.ID, s.peers)
-	s.secure, s.mailCopies = newSecure(s), newMailCopies(s)
-	s.compaction = compaction.New(compaction.Config{Local: cfg.Compaction, Self: cfg.Folder.ID, Peers: s.peers, Connected: cfg.Links.Connected, Logger: s.log})
-	s.transfer = transfer.NewServer(transfer.ServerConfig{Shards: cfg.Shards, Mailboxes: cfg.Mailboxes, ProposeAll: cfg.Shards.ProposeAll})
-	for m, f := range map[peer.Method]func(context.Context, covey.NodeID, []byte) ([]byte, error){
-		cluster.MethodShards: s.serveShards, cluster.MethodQueue: s.serveQueue, cluster.MethodClock: s.serveClock,
-		cluster.MethodAccounts: s.serveAccounts, cluster.MethodDrop: s.serveDrop,
-		cluster.MethodTransfer: s.serveTransfer, cluster.MethodLoads: s.serveLoads, cluster.MethodDisableFilters: s.serveDisableFilters,
-	} {
-		cfg.Links.Handle(m, f)
+	s.addSharedServices(cfg)
+	s.addAccountServices(cfg)
+	s.addMailServices(cfg)
+	s.addClusterServices(cfg)
+	s.steps = s.lifecycleSteps()
+	s.accountData.HandlePeers() // any earlier, a handover would succeed without its steps
+	s.operations = make(map[string]operation)
+	for _, r := range s.table() {
+		s.operations[r.name] = r.bind(s)
 	}
-	statsMethod.Handle(s.peers, s.serveStats)
-	diskUsageMethod.Handle(s.peers, s.serveDiskUsage)
-	healthMethod.Handle(s.peers, func(ctx context.Context, _ admin.Empty) (admin.Health, error) { return s.Health(ctx), nil })
-	traceMethod.Handle(s.peers, s.serveTrace)
-	outgoingMethod.Handle(s.peers, s.localOutgoingPage)
-	lastLoginsMethod.Handle(s.peers, s.serveLastLogins)
-	sessionsMethod.Handle(s.peers, s.serveSessions)
-	endSessionMethod.Handle(s.peers, s.serveEndSession)
-	s.removals.added = make(chan struct{}, 1)
-	s.addOperations()
 	return s
 }
-
-// An Operation is a method of Server, or a call of that method over the admin socket.
-type Operation[Req, Resp any] = func(context.Context, Req) (Resp, error)

@@ -29,6 +29,3 @@ func (s *Server) StartImport(ctx context.Context, file *userfile.File) (string, 
 func (s *Server) ImportStatus(ctx context.Context, id string) (admin.ImportJob, error) {
 	return s.imports.Status(ctx, CallerOf(ctx).Account, id)
 }
-
-// RunImports runs the imports of StartImport until ctx is canceled.
-func (s *Server) RunImports(ctx context.Context) { s.imports.Run(ctx) }

@@ -5,42 +5,14 @@ import (
 	"errors"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/autoconfig"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/node/admin"
-	"github.com/covey-mail/covey/node/internal/invite"
+	"github.com/covey-mail/covey/node/internal/naming"
 )
 
 // acceptOperation is the use of an invitation in the audit log.
 const acceptOperation = "user.invite.accept"
-
-func (s *Server) addInvitationOperations() {
-	v := invite.New(invite.Config{
-		Directory: s.cfg.Directory, Delivery: s.cfg.Delivery, Logger: s.log,
-		Own: func() autoconfig.Settings { return s.cfg.Endpoint().Settings },
-		All: func(ctx context.Context) (list []autoconfig.Settings) {
-			for _, e := range s.Endpoints(ctx) {
-				list = append(list, e.Settings)
-			}
-			return list
-		},
-	})
-	add(s, ops.UserInvite, changesDirectory, withIssuer(s, v.Invite),
-		checking[admin.Invitation]((*scope).changeLogin, func(r admin.InviteRequest) string { return r.Address }))
-	add(s, ops.UserInviteAll, changesDirectory, withIssuer(s, v.InviteAll), inviteOwnUsers)
-	add(s, ops.UserUninvite, changesDirectory, byName(noResult(v.Cancel)), checking[admin.Done]((*scope).changeAddress, nameOf))
-}
-
-func inviteOwnUsers(ctx context.Context, d *scope, r admin.InviteAllRequest, op Operation[admin.InviteAllRequest, []admin.Invitation]) ([]admin.Invitation, error) {
-	for _, address := range r.Addresses {
-		if err := d.changeLogin(ctx, address); err != nil {
-			return nil, err
-		}
-	}
-	return op(ctx, r)
-}
 
 // withIssuer adapts a method that needs to know the caller.
 func withIssuer[Req, Resp any](s *Server, method func(context.Context, directory.Issuer, Req) (Resp, error)) Operation[Req, Resp] {
@@ -74,7 +46,7 @@ func (s *Server) issuerCaller(ctx context.Context, by directory.Issuer, operatio
 	c := Caller{Name: by.Name, Role: admin.Operator, Via: Via(by.Via), Account: by.Account}
 	if c.Via == ViaAPI {
 		t, _ := s.cfg.Directory.Token(by.Name) // refresh rejects a missing one
-		c.Role, c.tokenHash = roleNames[t.Role], by.Stamp
+		c.Role, c.tokenHash = naming.Role(t.Role), by.Stamp
 	}
 	c, err := s.refresh(ctx, c)
 	if err != nil {
@@ -123,7 +95,7 @@ func (s *Server) OpenInvitation(ctx context.Context, c logon.Conn, secret string
 		call.guard = roles
 		err := s.audited(ctx, changesDirectory, call, func(ctx context.Context) error { return s.cfg.Directory.AcceptInvitation(ctx, i, password) })
 		if err == nil {
-			s.dropEndedSessions(ctx, a.Address)
+			s.logins.DropEndedSessions(ctx, a.Address)
 		}
 		return err
 	}, nil

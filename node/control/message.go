@@ -1,6 +1,7 @@
 package control
 
 import (
+	"context"
 	"errors"
 	"regexp"
 	"strings"
@@ -30,4 +31,12 @@ func Message(err error) string {
 		return "The server is out of disk space."
 	}
 	return "Internal error. The server's log has the details."
+}
+
+// explain returns the text of an error for the caller. Only the CLI gets all of it.
+func explain(ctx context.Context, err error) string {
+	if CallerOf(ctx).Via == ViaCLI {
+		return err.Error()
+	}
+	return Message(err)
 }

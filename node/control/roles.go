@@ -13,17 +13,12 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/naming"
 )
 
-// roleNames is indexed by directory.Role.
-var roleNames = []admin.Role{directory.Operator: admin.Operator, directory.DomainAdmin: admin.DomainAdmin, directory.ReadOnly: admin.ReadOnly}
-
 func parseGrant(role admin.Role, domains []string) (directory.Grant, error) {
-	i := slices.Index(roleNames, role)
-	if i <= 0 {
-		return directory.Grant{}, covey.Errorf(covey.Invalid, "unknown role %.64q: expected %s, %s or %s", role, admin.Operator, admin.DomainAdmin, admin.ReadOnly)
-	}
-	return directory.Grant{Role: directory.Role(i), Domains: domains}, nil
+	r, err := naming.ParseRole(role)
+	return directory.Grant{Role: r, Domains: domains}, err
 }
 
 // AccountCaller returns the Caller for an account that has logged in to the console. Call it for each
@@ -37,7 +32,7 @@ func (s *Server) AccountCaller(ctx context.Context, id covey.AccountID, remote n
 	if err != nil || g.Role == directory.NoRole {
 		return Caller{}, covey.Errorf(covey.Denied, "%w", covey.Bound("this account is not an admin"))
 	}
-	return Caller{Name: a.Address.String(), Role: roleNames[g.Role], Domains: g.Domains, Via: ViaConsole, Remote: remote, Account: id}, nil
+	return Caller{Name: a.Address.String(), Role: naming.Role(g.Role), Domains: g.Domains, Via: ViaConsole, Remote: remote, Account: id}, nil
 }
 
 // TokenCaller authenticates an API token. It has the rate limits and errors of
@@ -47,7 +42,7 @@ func (s *Server) TokenCaller(ctx context.Context, c logon.Conn, token string) (C
 	if err != nil {
 		return Caller{}, err
 	}
-	return Caller{Name: t.Name, Role: roleNames[t.Role], Domains: t.Domains, Via: ViaAPI, Remote: c.Remote, tokenHash: string(t.Hash)}, nil
+	return Caller{Name: t.Name, Role: naming.Role(t.Role), Domains: t.Domains, Via: ViaAPI, Remote: c.Remote, tokenHash: string(t.Hash)}, nil
 }
 
 // refresh returns c with its current role, which may have changed since c was authenticated.
@@ -100,7 +95,7 @@ func (s *Server) changeRole(ctx context.Context, name string, g directory.Grant)
 func (s *Server) describeAdmin(c *directory.Credentials) admin.Admin {
 	g := s.cfg.Directory.Role(c.ID)
 	twoFactor := slices.ContainsFunc(c.Authenticators, func(a directory.Authenticator) bool { return a.Kind == directory.SecondFactor })
-	return admin.Admin{Address: c.Address.String(), ID: c.ID, Role: roleNames[g.Role], Domains: g.Domains, TwoFactor: twoFactor || c.Policy().TwoFactor}
+	return admin.Admin{Address: c.Address.String(), ID: c.ID, Role: naming.Role(g.Role), Domains: g.Domains, TwoFactor: twoFactor || c.Policy().TwoFactor}
 }
 
 // Admins returns the accounts that have a role, sorted by address.
@@ -166,7 +161,7 @@ func (s *Server) RevokeToken(ctx context.Context, name string) error {
 
 func describeToken(t directory.Token) admin.Token {
 	return admin.Token{
-		Name: t.Name, Role: roleNames[t.Role], Domains: t.Domains, Created: t.Created, Expires: t.Expires, Expired: t.Expired(time.Now()),
+		Name: t.Name, Role: naming.Role(t.Role), Domains: t.Domains, Created: t.Created, Expires: t.Expires, Expired: t.Expired(time.Now()),
 		CreatedBy: t.Creator.Who, CreatedVia: t.Creator.Via,
 	}
 }

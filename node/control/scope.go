@@ -10,6 +10,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/naming"
 )
 
 // A scoped runs an operation for a domain admin. It checks the request, calls op, and removes from
@@ -36,14 +38,14 @@ func (d *scope) owns(domain string) bool {
 
 // ownsAddress reports whether an address, or the catch-all @domain, is in the scope.
 func (d *scope) ownsAddress(address string) bool {
-	_, domain, ok := cutAddress(address)
+	_, domain, ok := naming.CutAddress(address)
 	return ok && d.owns(domain)
 }
 
 // foreign reports whether an address leads to a local domain outside the scope. Addresses on other
 // servers are not foreign.
 func (d *scope) foreign(address string) bool {
-	_, domain, _ := cutAddress(strings.Trim(address, "<> "))
+	_, domain, _ := naming.CutAddress(strings.Trim(address, "<> "))
 	dir := d.s.cfg.Directory
 	if domain = dir.DomainName(domain); !d.owns(domain) {
 		return dir.Local(domain)
@@ -62,16 +64,8 @@ func (d *scope) aliasChain(domain string) (chain []string) {
 // ownedAt reports whether an address or domain is in the scope, and its domain had been added by the
 // given time. Anything earlier may be the history of a previous customer.
 func (d *scope) ownedAt(name string, t time.Time) bool {
-	return d.owns(domainOf(name)) && d.s.hostedAt(name, t)
+	return d.owns(naming.DomainOf(name)) && !t.Before(d.s.cfg.Directory.DomainCreated(naming.DomainOf(name)))
 }
-
-// hostedAt reports whether the local domain of an address or domain name had been added by the given time.
-func (s *Server) hostedAt(name string, t time.Time) bool {
-	return !t.Before(s.cfg.Directory.DomainCreated(domainOf(name)))
-}
-
-// domainOf returns the domain of an address. It returns a name without an @ unchanged.
-func domainOf(name string) string { return name[strings.LastIndexByte(name, '@')+1:] }
 
 // ownsRetained reports whether a removed account is in the scope. It is not if the domain has been
 // removed and added again since, possibly for another customer.
@@ -92,7 +86,7 @@ func (d *scope) domain(_ context.Context, name string) error {
 
 // address checks an address whose account or alias is read.
 func (d *scope) address(ctx context.Context, name string) error {
-	addr, err := aliasAddress(name)
+	addr, err := naming.ParseAlias(name)
 	if err != nil {
 		return err
 	}
@@ -105,7 +99,7 @@ func (d *scope) changeAddress(ctx context.Context, name string) error {
 	if err := d.address(ctx, name); err != nil {
 		return err
 	}
-	addr, _ := aliasAddress(name)
+	addr, _ := naming.ParseAlias(name)
 	if d.foreign(addr.Key().String()) {
 		return errOutside
 	}
@@ -174,11 +168,11 @@ func (d *scope) changeMail(ctx context.Context, name string) error {
 // targets checks the destinations of an alias or of an account's forwarding.
 func (d *scope) targets(list []string) error {
 	for _, to := range list {
-		addr, err := aliasAddress(to)
+		addr, err := naming.ParseAlias(to)
 		if err != nil {
 			return err
 		}
-		if d.foreign(aliasName(addr)) || addr.Local == "" && !d.owns(addr.Domain) {
+		if d.foreign(naming.Alias(addr)) || addr.Local == "" && !d.owns(addr.Domain) {
 			return errOutside
 		}
 	}
@@ -215,4 +209,73 @@ func checking[Resp, Req any](check check, name func(Req) string) scoped[Req, Res
 		}
 		return op(ctx, req)
 	}
+}
+
+// hiddenFrom returns a function that reports whether the caller must not learn of a local address.
+func (s *Server) hiddenFrom(ctx context.Context) func(covey.Address) bool {
+	c := CallerOf(ctx)
+	d := &scope{s, c.Domains}
+	return func(a covey.Address) bool { return c.Role == admin.DomainAdmin && d.foreign(naming.Alias(a)) }
+}
+
+func nameOf(r admin.Name) string { return r.Name }
+
+// ownPage fills a page from the scope's domains, one after another. Other domains are never read, so
+// neither the length of a page nor the time it takes depends on them.
+func ownPage[T any](ctx context.Context, d *scope, p admin.Page, op Operation[admin.Page, []T]) ([]T, error) {
+	local, only := naming.SplitListed(p.Prefix)
+	if only == "" && d.owns(local) {
+		local, only = "", local
+	}
+	limit := naming.PageSize
+	if p.Limit > 0 {
+		limit = min(p.Limit, naming.PageSize)
+	}
+	list := []T{}
+	for _, domain := range d.domains {
+		if len(list) == limit || only != "" && d.s.cfg.Directory.DomainName(only) != domain {
+			continue
+		}
+		part, err := op(ctx, admin.Page{Prefix: naming.Alias(covey.Address{Local: local, Domain: domain}), After: p.After, Limit: limit - len(list), Names: p.Names})
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, part...)
+	}
+	return list, nil
+}
+
+// hideNodes leaves only the fact that some nodes did not respond.
+func hideNodes(list []admin.SilentNode) {
+	for i := range list {
+		list[i] = admin.SilentNode{Reason: "no response"}
+	}
+}
+
+var errDelegateElsewhere = covey.Errorf(covey.Denied, "%w", covey.Bound("only an operator can do that, because the account has access to a mailbox that you do not manage"))
+
+// changeLogin is changeAddress for a change that could let the domain admin log in as the account.
+// That would also open the mailboxes shared with it, so the admin must be able to open those anyway.
+func (d *scope) changeLogin(ctx context.Context, name string) error {
+	if err := d.changeAddress(ctx, name); err != nil {
+		return err
+	}
+	dir := d.s.cfg.Directory
+	addr, _ := naming.ParseAlias(name) // changeAddress has parsed it
+	a, err := dir.Lookup(ctx, addr)
+	if errors.Is(err, covey.NotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, share := range dir.SharedWith(a.ID) {
+		owner, err := dir.ByID(ctx, share.Owner)
+		if err != nil {
+			return err
+		}
+		if !d.owns(owner.Address.Domain) || dir.IsAdmin(owner.ID) && owner.ID != CallerOf(ctx).Account {
+			return errDelegateElsewhere
+		}
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -31,11 +32,22 @@ const transferOperation = "mail.write"
 // auditedTransfer is Transfer for the admin socket.
 func (s *Server) auditedTransfer(ctx context.Context, shard covey.ShardID, request []byte) (response []byte, err error) {
 	if !transfer.Writes(request) {
-		return s.Transfer(ctx, shard, request)
+		return s.transfers.Transfer(ctx, shard, request)
 	}
 	err = s.audited(ctx, changesOther, s.newAuditCall(CallerOf(ctx), transferOperation, nil), func(ctx context.Context) error {
-		response, err = s.Transfer(ctx, shard, request)
+		response, err = s.transfers.Transfer(ctx, shard, request)
 		return err
 	})
 	return response, err
+}
+
+// auditedDump is DumpDirectory for the admin socket. It changes nothing, but is logged because it
+// hands out every secret.
+func (s *Server) auditedDump(ctx context.Context, fn func(*directory.Dump) error) error {
+	return s.backups.DumpDirectory(ctx, func(page *directory.Dump) error {
+		if page.Head != nil {
+			s.recordResult(ctx, s.newAuditCall(CallerOf(ctx), admin.DirectoryDump, nil), nil, nil)
+		}
+		return fn(page)
+	})
 }

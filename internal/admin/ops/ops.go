@@ -18,7 +18,7 @@ func (op Op[Req, Resp]) Call(ctx context.Context, c *admin.Client, req Req) (Res
 	return admin.Call[Resp](ctx, c, string(op), req)
 }
 
-// The operations, in the order of the table in package control.
+// The operations.
 const (
 	DomainAdd    Op[admin.Name, admin.Done]            = admin.DomainAdd
 	DomainRemove Op[admin.Name, admin.Done]            = admin.DomainRemove

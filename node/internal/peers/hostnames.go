@@ -173,6 +173,14 @@ func matchesNode(id covey.NodeID, hostname, name string) bool {
 	return strings.HasPrefix(id.String(), strings.ToLower(name)) || strings.EqualFold(name, hostname) || strings.EqualFold(name, first)
 }
 
+// Hostname returns a node's host name, or "" if it is unknown. It queries no other node.
+func (c *Client) Hostname(id covey.NodeID) string {
+	if id == c.cfg.Self {
+		return c.cfg.Hostname
+	}
+	return c.Cached()[id]
+}
+
 // CachedHostnames returns the host names of this node and of the members whose names are known. Unlike
 // Names, it queries no other node.
 func (c *Client) CachedHostnames() []string {

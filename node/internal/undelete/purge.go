@@ -29,7 +29,7 @@ func (s *Service) RemoveUser(ctx context.Context, name string) (admin.Removed, e
 	if err != nil {
 		return admin.Removed{}, err
 	}
-	s.cfg.ReviewScheduled(ctx, r.Shard)
+	s.cfg.Removed(ctx, r.Account)
 	return admin.Removed{ID: r.ID, KeptUntil: s.DescribeRetained(r).KeptUntil, Outside: s.cfg.IsExternal(ctx, a.Address)}, nil
 }
 
@@ -55,7 +55,8 @@ func (s *Service) purgeCurrent(ctx context.Context, a directory.Account) (admin.
 	if err != nil {
 		return admin.Removed{}, err
 	}
-	s.cfg.ReviewScheduled(ctx, d.Shard) // the purge would leave the messages that were held past their time
+	// First, because the purge would leave the messages that were held past their time.
+	s.cfg.Removed(ctx, directory.Account{ID: d.Account, Shard: d.Shard, Address: d.Address})
 	s.dropOrDefer(ctx, d)
 	return admin.Removed{ID: d.Account, Outside: s.cfg.IsExternal(ctx, a.Address)}, nil
 }

@@ -19,10 +19,10 @@ type Config struct {
 	Directory *directory.Service
 	Transfer  func(context.Context, covey.ShardID, []byte) ([]byte, error) // sends a request of package transfer
 
-	DropMail        func(context.Context, directory.Drop) error // deletes the mail of a purged account
-	DropSessions    func(context.Context, covey.Address)        // deletes an account's webmail sessions
-	ReviewScheduled func(context.Context, covey.ShardID)        // cancels the scheduled mail of removed accounts
-	IsExternal      func(context.Context, covey.Address) bool   // whether the account database has the account
+	DropMail   func(context.Context, directory.Drop) error // deletes the mail of a purged account
+	Removed    func(context.Context, directory.Account)    // called after a removal; cancels scheduled mail
+	Recovered  func(context.Context, directory.Account)    // called after a removed account has returned
+	IsExternal func(context.Context, covey.Address) bool   // whether the account database has the account
 
 	Logger *slog.Logger
 }
@@ -100,6 +100,6 @@ func (s *Service) Revive(ctx context.Context, id covey.AccountID, addr covey.Add
 	if err != nil {
 		return admin.Account{}, err
 	}
-	s.cfg.DropSessions(ctx, a.Address)
+	s.cfg.Recovered(ctx, a)
 	return DescribeAccount(a), nil
 }

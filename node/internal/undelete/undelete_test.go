@@ -40,10 +40,10 @@ func newFixture(t *testing.T) *fixture {
 			}
 			return f.dropErr
 		},
-		DropSessions:    func(context.Context, covey.Address) {},
-		ReviewScheduled: func(context.Context, covey.ShardID) {},
-		IsExternal:      func(context.Context, covey.Address) bool { return false },
-		Logger:          slog.New(slog.DiscardHandler),
+		Removed:    func(context.Context, directory.Account) {},
+		Recovered:  func(context.Context, directory.Account) {},
+		IsExternal: func(context.Context, covey.Address) bool { return false },
+		Logger:     slog.New(slog.DiscardHandler),
 	})
 	return f
 }

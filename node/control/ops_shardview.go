@@ -1,0 +1,12 @@
+package control
+
+import (
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/node/internal/shardview"
+)
+
+func shardOperations(svc *shardview.Service) []row {
+	return []row{
+		newRow(ops.Compare, readsCluster, noRequest(svc.CompareReplicas), nil),
+	}
+}

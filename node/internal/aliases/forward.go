@@ -1,0 +1,55 @@
+package aliases
+
+import (
+	"context"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
+)
+
+// SetForwarding changes an account's forwarding on behalf of the operator.
+func (s *Service) SetForwarding(ctx context.Context, addr covey.Address, r *admin.Forwarding) error {
+	c, err := s.cfg.Directory.Credentials(ctx, addr)
+	if err != nil {
+		return err
+	}
+	f := c.Forwarding()
+	targets, err := s.cfg.Directory.ForwardTargets(&c)
+	if err != nil {
+		return err
+	}
+	if f.To = directory.Editable(targets); len(f.To) == 0 {
+		if f.KeepCopy = true; r.To == nil {
+			return covey.Errorf(covey.Invalid, "account %s does not forward its mail; add --forward", addr)
+		}
+	}
+	if r.KeepCopy != nil {
+		f.KeepCopy = *r.KeepCopy
+	}
+	if r.To != nil {
+		f.To, f.SetBy = make([]covey.Address, len(*r.To)), directory.SetByOperator
+		for i, to := range *r.To {
+			if f.To[i], err = covey.ParseAddress(to); err != nil {
+				return err
+			}
+		}
+	}
+	return s.cfg.Directory.SetForwarding(ctx, addr, f)
+}
+
+// DescribeForwarding returns nil if the account does not forward.
+func (s *Service) DescribeForwarding(c *directory.Credentials) (*admin.Forwarding, error) {
+	targets, err := s.cfg.Directory.ForwardTargets(c)
+	f, to := c.Forwarding(), editableTargets(targets)
+	if len(targets) == 0 {
+		return nil, err
+	}
+	sources := map[directory.ForwardSource]string{directory.SetByOperator: "operator", directory.SetByUser: "user", directory.SetBySource: "database"}
+	desc := &admin.Forwarding{
+		To: &to, KeepCopy: &f.KeepCopy, SetBy: sources[f.SetBy],
+		Suspended: f.SetBy == directory.SetByUser && (c.Disabled || c.Blocked() || !s.cfg.Directory.UserForwarding()),
+	}
+	desc.SetMissingTargets(missingTargets(targets))
+	return desc, nil
+}

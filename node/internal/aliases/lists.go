@@ -1,0 +1,147 @@
+package aliases
+
+import (
+	"context"
+	"slices"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/naming"
+)
+
+// This file has the operations that change aliases, and those on their members and named senders.
+
+// AddAliasMembers adds targets to an alias, and skips those that it already has.
+func (s *Service) AddAliasMembers(ctx context.Context, r admin.Alias) error {
+	return s.editAlias(ctx, r, directory.AddTargets)
+}
+
+// RemoveAliasMembers removes targets from an alias.
+func (s *Service) RemoveAliasMembers(ctx context.Context, r admin.Alias) error {
+	return s.editAlias(ctx, r, directory.RemoveTargets)
+}
+
+func (s *Service) editAlias(ctx context.Context, r admin.Alias, edit directory.AliasEdit) (err error) {
+	c := directory.EditAlias{Edit: edit}
+	if c.Address, c.Targets, err = parseAlias(r); err != nil {
+		return err
+	}
+	if c.Senders, err = parseSenders(r.Senders); err != nil {
+		return err
+	}
+	for option, on := range map[directory.AliasOptions]*bool{directory.List: r.List, directory.MembersOnly: r.MembersOnly, directory.NamedSenders: r.NamedSenders} {
+		if on != nil && *on {
+			c.Set |= option
+		} else if on != nil {
+			c.Clear |= option
+		}
+	}
+	switch {
+	case len(c.Senders) > 0 && c.Clear&directory.NamedSenders != 0:
+		return covey.Errorf(covey.Invalid, "cannot name senders and turn named senders off at the same time")
+	case r.Everyone != nil && *r.Everyone && c.Address.Local == "":
+		return covey.Errorf(covey.Invalid, "a catch-all cannot be a list of everyone")
+	case r.Everyone != nil:
+		s.setEveryone(&c, *r.Everyone)
+	case len(c.Targets)+len(c.Senders) == 0 && c.Set|c.Clear == 0:
+		return covey.Errorf(covey.Invalid, "alias %s has no targets; specify an address, or remove the alias with `covey alias remove`", r.Address)
+	}
+	return s.cfg.Directory.EditAlias(ctx, c)
+}
+
+// setEveryone makes a change add or remove the target that stands for everyone in the alias's domain.
+func (s *Service) setEveryone(c *directory.EditAlias, on bool) {
+	everyone := covey.Address{Domain: c.Address.Domain}
+	keepsTargets := c.Edit == directory.ReplaceTargets && len(c.Targets) == 0
+	switch current, _ := s.cfg.Directory.Alias(c.Address); { // the change reports an unknown alias
+	case on && keepsTargets:
+		c.Edit, c.Targets = directory.AddTargets, []covey.Address{everyone}
+	case on:
+		c.Targets = append(c.Targets, everyone)
+	case keepsTargets && current.Everyone():
+		c.Edit, c.Targets = directory.RemoveTargets, []covey.Address{everyone}
+	case c.Address.Local != "":
+		c.Targets = slices.DeleteFunc(c.Targets, func(t covey.Address) bool { return t.Local == "" })
+	}
+}
+
+func parseSenders(names []string) (list []covey.Address, err error) {
+	list = make([]covey.Address, len(names))
+	for i, name := range names {
+		if list[i], err = covey.ParseAddress(name); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// EditSenders returns the operation that adds or removes named senders.
+func (s *Service) EditSenders(edit directory.AliasEdit) func(context.Context, admin.SendersRequest) error {
+	return func(ctx context.Context, r admin.SendersRequest) (err error) {
+		c := directory.EditAlias{Edit: directory.ReplaceTargets, SenderEdit: edit}
+		if c.Address, err = naming.ParseAlias(r.Address); err != nil {
+			return err
+		}
+		if c.Senders, err = parseSenders(r.Senders); err != nil {
+			return err
+		}
+		if len(c.Senders) == 0 {
+			return covey.Errorf(covey.Invalid, "specify the address of at least one sender")
+		}
+		return s.cfg.Directory.EditAlias(ctx, c)
+	}
+}
+
+// AliasMembers returns a page of an alias's members. For a domain admin, those in other domains are
+// neither listed nor counted.
+func (s *Service) AliasMembers(ctx context.Context, r admin.MembersRequest) (page admin.Members, err error) {
+	dir := s.cfg.Directory
+	addr, err := naming.ParseAlias(r.Address)
+	if err != nil {
+		return page, err
+	}
+	list, err := dir.AliasMembers(addr)
+	if err != nil {
+		return page, err
+	}
+	hidden := s.cfg.HiddenFrom(ctx)
+	list = slices.DeleteFunc(list, func(m directory.Member) bool { return hidden(m.Address) })
+	for _, m := range list {
+		if !m.Missing {
+			page.Total++
+		}
+	}
+	if r.Search != "" {
+		if list, err = dir.MatchMembers(list, r.Search); err != nil {
+			return page, err
+		}
+	}
+	page.Matches, page.Members = len(list), []admin.Member{}
+	if r.Limit <= 0 || r.Limit > naming.PageSize {
+		r.Limit = naming.PageSize
+	}
+	if list = slices.DeleteFunc(list, func(m directory.Member) bool { return m.Address.String() <= r.After }); len(list) > r.Limit {
+		list, page.Next = list[:r.Limit], list[r.Limit-1].Address.String()
+	}
+	for _, m := range list {
+		name, err := dir.MemberName(m)
+		if err != nil {
+			return page, err
+		}
+		page.Members = append(page.Members, admin.Member{Address: naming.Alias(m.Address), Name: name, Kind: s.memberKind(m), Automatic: m.Automatic})
+	}
+	return page, nil
+}
+
+func (s *Service) memberKind(m directory.Member) admin.MemberKind {
+	switch {
+	case m.Missing:
+		return admin.MemberMissing
+	case m.Account != 0:
+		return admin.MemberAccount
+	case s.cfg.Directory.Local(m.Address.Domain):
+		return admin.MemberAlias
+	}
+	return admin.MemberExternal
+}

@@ -1,0 +1,62 @@
+package domains
+
+import (
+	"context"
+	"errors"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/dnscheck"
+)
+
+// AddDomain adds a domain to accept mail for.
+func (s *Service) AddDomain(ctx context.Context, name string) error {
+	return s.cfg.Directory.AddDomain(ctx, name)
+}
+
+// RemoveDomain removes a domain that has no accounts or aliases.
+func (s *Service) RemoveDomain(ctx context.Context, name string) error {
+	err := s.cfg.Directory.RemoveDomain(ctx, name)
+	if errors.Is(err, covey.NotFound) {
+		err = errUnknownDomain(name)
+	}
+	return err
+}
+
+// Domains returns all domains.
+func (s *Service) Domains(context.Context) []admin.Domain {
+	list := []admin.Domain{}
+	for _, d := range s.cfg.Directory.Domains() {
+		list = append(list, admin.Domain{
+			Name: d.Name, Accounts: int(d.Accounts), Aliases: int(d.Aliases), AliasOf: s.cfg.Directory.AliasOf(d.Name),
+			RequireTwoFactor: s.cfg.Directory.DomainRequiresTwoFactor(d.Name),
+		})
+	}
+	return list
+}
+
+// DomainName returns a domain's name in the form in which Domains lists it.
+func (s *Service) DomainName(name string) string { return s.cfg.Directory.DomainName(name) }
+
+func errUnknownDomain(name string) error {
+	return covey.Errorf(covey.NotFound, "unknown domain %s: see `covey domain list`", name)
+}
+
+// DomainDNS returns the DNS records that a domain needs. With r.Check, it also compares them with
+// the published records.
+func (s *Service) DomainDNS(ctx context.Context, r admin.DNSRequest) (a admin.DNSAnswer, err error) {
+	if !s.cfg.Directory.Local(r.Domain) {
+		return admin.DNSAnswer{Records: []admin.DNSRecord{}, Notes: []string{}}, errUnknownDomain(r.Domain)
+	}
+	if a, err = s.cfg.DNS.Records(ctx, r); err == nil && !s.cfg.SeesInternals(ctx) {
+		a = dnscheck.WithoutNodeDetails(a)
+	}
+	return a, err
+}
+
+// DiagnoseDomains reports the DNS records that need fixing. It checks the domains with the oldest
+// results for a limited time, so a cluster with many domains needs several calls to check them all.
+// A call of DomainDNS with Check also updates the result for its domain.
+func (s *Service) DiagnoseDomains(ctx context.Context, r admin.DiagnoseRequest) ([]admin.DomainReport, error) {
+	return s.cfg.DNS.Reports(ctx, r)
+}

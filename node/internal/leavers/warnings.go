@@ -1,0 +1,78 @@
+package leavers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/aliases"
+)
+
+// LeaveLookups are the operations with which the CLI and the console check a LeaveRequest before they
+// send it. They run with the caller's rights, so a warning reveals nothing about other domains.
+type LeaveLookups struct {
+	Domains func(admin.Empty) ([]admin.Domain, error)
+	User    func(admin.Name) (admin.User, error)
+	Leaving func(admin.Name) (admin.Leaving, error)
+	Alias   func(admin.Name) (admin.Alias, error)
+}
+
+// Warnings returns the likely mistakes in a request. A lookup that fails only costs a warning; the
+// request itself reports real errors.
+func (l LeaveLookups) Warnings(r admin.LeaveRequest) (warnings []string) {
+	var colleagues []string
+	if r.Forward != nil {
+		colleagues = slices.Clone(*r.Forward)
+		warnings = l.typos(colleagues)
+	}
+	if r.CopyTo != "" && !slices.Contains(colleagues, r.CopyTo) {
+		colleagues = append(colleagues, r.CopyTo)
+	}
+	for _, name := range colleagues {
+		if u, err := l.User(admin.Name{Name: name}); err == nil && u.Disabled {
+			warnings = append(warnings, "account "+u.Address+" is disabled, so its owner cannot log in to read this mail")
+		}
+	}
+	if r.Remove && r.CopyTo != "" {
+		warnings = append(warnings, l.orphanedAliases(r)...)
+	}
+	return warnings
+}
+
+func (l LeaveLookups) typos(targets []string) (warnings []string) {
+	domains, _ := l.Domains(admin.Empty{})
+	var own []string
+	for _, d := range domains {
+		own = append(own, d.Name)
+	}
+	for _, text := range targets {
+		if t, err := covey.ParseAddress(text); err == nil && !slices.Contains(own, t.Domain) {
+			if warning := aliases.TypoWarning(t, own); warning != "" {
+				warnings = append(warnings, warning)
+			}
+		}
+	}
+	return warnings
+}
+
+// orphanedAliases reports the aliases that will reject all mail once the account is removed.
+func (l LeaveLookups) orphanedAliases(r admin.LeaveRequest) (warnings []string) {
+	leaving, _ := l.Leaving(admin.Name{Name: r.Address})
+	leaver := leaving.Account.Address
+	for _, s := range leaving.Settings {
+		if s.Kind != admin.SettingList {
+			continue
+		}
+		if name, ok := strings.CutSuffix(s.Detail, " (reaches nobody else)"); ok {
+			warnings = append(warnings, fmt.Sprintf("alias %s reaches only %s, so its mail is rejected after the removal; to hand it over, run `covey alias set %[1]s %[3]s`", name, leaver, r.CopyTo))
+		} else if name, ok := strings.CutSuffix(s.Detail, " (named sender)"); ok {
+			a, err := l.Alias(admin.Name{Name: name})
+			if err == nil && !slices.ContainsFunc(a.Senders, func(sender string) bool { return sender != leaver && !slices.Contains(a.MissingSenders, sender) }) {
+				warnings = append(warnings, fmt.Sprintf("only %s can post to %s, so its mail is rejected after the removal; to hand it over, run `covey alias senders add %[2]s %[3]s`", leaver, name, r.CopyTo))
+			}
+		}
+	}
+	return warnings
+}

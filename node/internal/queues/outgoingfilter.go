@@ -1,0 +1,74 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/naming"
+	"github.com/covey-mail/covey/node/maillog"
+	"github.com/covey-mail/covey/storage"
+)
+
+// findOutgoing returns the matching messages, each with only its matching recipients, and the
+// cursor for the next page, or 0 at the end.
+func findOutgoing(ctx context.Context, from storage.OutgoingReader, r *admin.OutgoingRequest) (found []storage.OutgoingMessage, next uint64, err error) {
+	next = r.After
+	for scanned, size := 0, 0; scanned < maxOutgoingScan; {
+		if err := ctx.Err(); err != nil {
+			return nil, 0, covey.Errorf(covey.Unavailable, "search the outbound queue: %w", err)
+		}
+		list, err := from.OutgoingAfter(next, outgoingBatch)
+		if err != nil || len(list) == 0 {
+			return found, 0, err
+		}
+		for i := range list {
+			next = list[i].Number
+			scanned++
+			if list[i].Recipients = matchingRecipients(r, &list[i]); len(list[i].Recipients) == 0 {
+				continue
+			}
+			found = append(found, list[i])
+			size += outgoingSize(&list[i])
+			if len(found) >= r.Limit || size > maxQueueBytes {
+				return found, next, nil
+			}
+		}
+	}
+	return found, next, nil
+}
+
+// outgoingSize estimates the size of a message in a response, in bytes.
+func outgoingSize(m *storage.OutgoingMessage) int {
+	n := 400 + len(m.Sender)
+	for i := range m.Recipients {
+		n += 200 + len(m.Recipients[i].Address) + len(m.Recipients[i].Reply)
+	}
+	return n
+}
+
+// matchingRecipients returns the recipients of m that r selects, or nil if r does not select m.
+func matchingRecipients(r *admin.OutgoingRequest, m *storage.OutgoingMessage) (list []storage.OutgoingRecipient) {
+	if m.Time.Before(r.Since) || !r.Until.IsZero() && !m.Time.Before(r.Until) ||
+		len(r.Deliveries) > 0 && !slices.Contains(r.Deliveries, m.ID.String()) ||
+		r.From != "" && !naming.MatchesAddress(r.From, m.Sender, "") || keepsHold(r, m) {
+		return nil
+	}
+	for _, rcpt := range m.Recipients {
+		finished := rcpt.State == storage.Delivered || rcpt.State == storage.Done
+		if (r.All || !finished) && (len(r.Domains) == 0 || belongsTo(r.Domains, m, &rcpt)) && (r.To == "" || naming.MatchesAddress(r.To, rcpt.Address, rcpt.Domain)) {
+			list = append(list, rcpt)
+		}
+	}
+	return list
+}
+
+// belongsTo reports whether some local domains are responsible for a recipient of a message.
+func belongsTo(domains []string, m *storage.OutgoingMessage, rcpt *storage.OutgoingRecipient) bool {
+	if rcpt.Forward.Member != 0 && !maillog.InDomains(rcpt.Address, domains) { // a local account in another domain
+		return false
+	}
+	return maillog.InDomains(cmp.Or(rcpt.Forward.Via, m.Sender), domains)
+}

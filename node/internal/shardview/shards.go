@@ -1,0 +1,188 @@
+package shardview
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/node/internal/naming"
+	"github.com/covey-mail/covey/node/internal/peers"
+	"github.com/covey-mail/covey/replica"
+)
+
+// localShards describes this node's Raft groups.
+func (s *Service) localShards() []admin.Shard {
+	shards := []admin.Shard{}
+	differing := s.cfg.Member.Differing()
+	for _, g := range s.cfg.Host.Status() {
+		sh := admin.Shard{ID: g.Group, Term: g.Term, Applied: g.Applied, Commit: g.Committed, Leader: naming.Node(g.Leader)}
+		if g.Fault != nil {
+			sh.Stopped = g.Fault.Error()
+		}
+		if len(g.Waiting) > 0 {
+			sh.Waiting = naming.Nodes(g.Waiting)
+		}
+		if s.cfg.Member.Restoring(g) {
+			sh.Restoring = []string{s.cfg.Self.String()}
+		}
+		for _, p := range differing[g.Group].Replicas {
+			if p.Differs {
+				sh.Differ = append(sh.Differ, p.Node.String())
+			}
+		}
+		if st, ok := s.cfg.Replicas.Get(g.Group); ok {
+			live, err := st.LiveTotal()
+			if err != nil && sh.Stopped == "" { // report the other fields anyway
+				sh.Stopped = err.Error()
+			}
+			sh.LiveData = live.Bytes
+			if waiting, oldest, err := st.QueueLength(); err == nil && waiting > 0 {
+				sh.Queued, sh.Oldest = waiting, &oldest
+			}
+			if messages, _, _, err := st.OutgoingLength(); err == nil && messages > 0 {
+				sh.Outgoing, sh.OldestOutgoing = messages, oldestDue(st, time.Now())
+				sh.NoPostmaster = domainsAwaitingPostmaster(st)
+			}
+		}
+		sh.Replicas = s.ReplicasOf(g)
+		shards = append(shards, sh)
+	}
+	return shards
+}
+
+// ReplicasOf describes the replicas of a local Raft group.
+func (s *Service) ReplicasOf(g replica.Status) (list []admin.Replica) {
+	standbys := s.cfg.Directory.Standbys().Nodes()
+	for i, id := range slices.Concat(g.Voters, g.Learners) {
+		r := admin.Replica{Node: id.String(), Learner: i >= len(g.Voters)}
+		r.Standby = r.Learner && slices.Contains(standbys, id)
+		for _, f := range g.Followers {
+			if f.Node == id {
+				r.Lag, r.Silent, r.Copying = g.Committed-min(f.Match, g.Committed), !f.Active, f.Snapshot || f.Copy.Sent > 0
+				r.Copy = admin.CopyProgress{Sent: f.Copy.Sent, Size: f.Copy.Size, Remaining: int64(f.Copy.Remaining(time.Now()) / time.Second)}
+			}
+		}
+		if since, behind := s.cfg.Member.Behind(g.Group, id); behind {
+			r.Behind = &since
+		}
+		list = append(list, r)
+	}
+	return list
+}
+
+// All describes every shard from its leader's point of view, or from another replica's if the
+// leader does not respond.
+func (s *Service) All(ctx context.Context) []admin.Shard {
+	return s.Merge(s.Fetch(ctx))
+}
+
+// Merge implements All, given the other nodes' reports. It adds this node's to them.
+func (s *Service) Merge(reports map[covey.NodeID][]admin.Shard) []admin.Shard {
+	reports[s.cfg.Self] = s.localShards()
+	views := make(map[covey.ShardID]map[covey.NodeID]admin.Shard)
+	for from, list := range reports {
+		for _, sh := range list {
+			if views[sh.ID] == nil {
+				views[sh.ID] = make(map[covey.NodeID]admin.Shard)
+			}
+			views[sh.ID][from] = sh
+		}
+	}
+	shards := []admin.Shard{}
+	for id := covey.ShardID(0); id <= s.cfg.Directory.Shards(); id++ {
+		sh, from := bestView(views[id], s.cfg.Self)
+		if from == 0 {
+			leader, term := s.cfg.Table.Known(id)
+			sh = admin.Shard{ID: id, Leader: naming.Node(leader), Term: term}
+		}
+		if leader, err := covey.ParseNodeID(sh.Leader); err == nil && reports[leader] == nil && !s.cfg.Links.Connected(leader) && !s.cfg.Links.OthersReach(leader) {
+			sh.Leader = "" // the leader is unreachable; its followers have not noticed yet, or cannot elect another
+		}
+		sh.Unverified = sh.Leader != "" && sh.Leader != naming.Node(from)
+		addReplicaStates(&sh, views[id])
+		sh.Wanted = naming.Nodes(s.cfg.Directory.Voters(id))
+		shards = append(shards, sh)
+	}
+	return shards
+}
+
+// bestView picks the most reliable view of a shard: that of the leader with the highest term, or
+// else this node's, or else any. It also returns the node that reported it, or 0.
+func bestView(views map[covey.NodeID]admin.Shard, self covey.NodeID) (best admin.Shard, from covey.NodeID) {
+	for node, sh := range views {
+		leads, bestLeads := sh.Leader == node.String(), from != 0 && best.Leader == from.String()
+		if from == 0 || leads && (!bestLeads || sh.Term > best.Term) || !bestLeads && node == self {
+			best, from = sh, node
+		}
+	}
+	return best, from
+}
+
+// Fetch queries every other node for its replicas.
+func (s *Service) Fetch(ctx context.Context) map[covey.NodeID][]admin.Shard {
+	return peers.QueryOthers(ctx, s.cfg.Peers, func(ctx context.Context, m directory.Node) ([]admin.Shard, error) { return s.At(ctx, m.ID) })
+}
+
+func (s *Service) serveShards(context.Context, covey.NodeID, []byte) ([]byte, error) {
+	return json.Marshal(s.localShards())
+}
+
+// At returns the shards that have a replica on a node, which may be this one.
+func (s *Service) At(ctx context.Context, id covey.NodeID) (list []admin.Shard, err error) {
+	if id == s.cfg.Self {
+		return s.localShards(), nil
+	}
+	return peers.Fetch[[]admin.Shard](ctx, s.cfg.Peers, id, cluster.MethodShards)
+}
+
+// KnownReplicas is like All, but makes no requests and fills in only the replicas. Only a
+// shard's leader knows which followers lag.
+func (s *Service) KnownReplicas() []admin.Shard {
+	shards := make([]admin.Shard, s.cfg.Directory.Shards()+1)
+	for _, g := range s.cfg.Host.Status() {
+		if int(g.Group) < len(shards) {
+			shards[g.Group].Replicas = s.ReplicasOf(g)
+			for i, p := range shards[g.Group].Replicas {
+				shards[g.Group].Replicas[i].Stopped = g.Fault != nil && p.Node == s.cfg.Self.String()
+			}
+		}
+	}
+	for i := range shards {
+		sh := &shards[i]
+		if sh.ID = covey.ShardID(i); len(sh.Replicas) == 0 {
+			for _, id := range s.cfg.Directory.Voters(sh.ID) {
+				sh.Replicas = append(sh.Replicas, admin.Replica{Node: id.String()})
+			}
+		}
+	}
+	return shards
+}
+
+// addReplicaStates adds the states that only each replica can report: stopped, being restored, or
+// waiting for other nodes.
+func addReplicaStates(sh *admin.Shard, views map[covey.NodeID]admin.Shard) {
+	var stopped, waiting, restoring []string
+	for _, node := range slices.Sorted(maps.Keys(views)) {
+		view := views[node]
+		if view.Stopped != "" {
+			stopped = append(stopped, fmt.Sprintf("%s (on node %s)", view.Stopped, node))
+			if i := slices.IndexFunc(sh.Replicas, func(r admin.Replica) bool { return r.Node == node.String() }); i >= 0 {
+				sh.Replicas[i].Stopped = true
+			}
+		}
+		waiting, restoring = append(waiting, view.Waiting...), append(restoring, view.Restoring...)
+	}
+	slices.Sort(waiting)
+	sh.Stopped, sh.Waiting, sh.Restoring = strings.Join(stopped, "; "), slices.Compact(waiting), restoring
+	if sh.Leader != "" {
+		sh.Waiting = nil
+	}
+}

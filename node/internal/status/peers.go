@@ -1,0 +1,80 @@
+package status
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/membership"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/peers"
+)
+
+// describePeers describes the nodes of the cluster.
+func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, reports map[covey.NodeID][]admin.Shard) []admin.Peer {
+	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	var loads map[covey.NodeID]membership.Load
+	var usages map[covey.NodeID]*admin.DiskUsage
+	var health map[covey.NodeID]admin.Health
+	var loading sync.WaitGroup
+	loading.Go(func() {
+		health = peers.QueryOthers(ctx, s.cfg.Peers, func(ctx context.Context, m directory.Node) (admin.Health, error) {
+			if !s.cfg.Links.Connected(m.ID) {
+				return admin.Health{}, peers.ErrSkipped
+			}
+			return healthMethod.Call(ctx, s.cfg.Peers, m.ID, admin.Empty{})
+		})
+	})
+	loading.Go(func() { usages = s.diskUsages(ctx) })
+	loading.Go(func() { loads = s.cfg.Links.Loads(ctx) })
+	names := s.cfg.Peers.Hostnames(ctx)
+	loading.Wait()
+	peers := []admin.Peer{}
+	for _, m := range s.cfg.Directory.Nodes() {
+		p := admin.Peer{Node: m.ID.String(), Hostname: names[m.ID], Address: m.Peer, Zone: m.Zone, Version: m.Version, Role: m.State.String(), State: "unknown", Since: s.cfg.Started}
+		if m.State == directory.Active && s.cfg.Directory.Standbys().Has(m.ID) {
+			p.Role = "standby"
+		}
+		if m.ID == s.cfg.Self {
+			load := s.cfg.Load()
+			p.State, p.Since, p.DiskFree, p.LogBytes = membership.Alive.String(), s.cfg.Started, int64(load.DiskFree), int64(load.DiskUsed)
+			p.Connections = int64(load.Connections)
+			_, p.DiskFull = s.cfg.Full()
+			if s.cfg.Links.Removed() {
+				p.State = "removed"
+			}
+		} else if g, ok := s.cfg.Links.Gossiped(m.ID); ok {
+			if load, ok := loads[m.ID]; ok {
+				g.Load = load
+			}
+			p.State, p.Since, p.DiskFree, p.LogBytes = g.State.String(), g.Since, int64(g.Load.DiskFree), int64(g.Load.DiskUsed)
+			p.Connections, p.DiskFull = int64(g.Load.Connections), s.cfg.Links.DiskFull(m.ID)
+		}
+		if since, refused := s.cfg.Links.Refused(m.ID); refused {
+			p.State, p.Since = "refused", since
+		}
+		p.Disk = usages[m.ID]
+		p.NotReady = health[m.ID].Reason
+		p.Unresponsive = p.State == membership.Alive.String() && reports[m.ID] == nil
+		if m.State == directory.Draining {
+			p.Move, p.Removing = new(s.cfg.Topology.ProgressIn(m.ID, shards)), s.cfg.Topology.Removing(m.ID)
+		}
+		for _, sh := range shards {
+			if sh.Leader == p.Node {
+				p.Leads++
+			}
+			if slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Node == p.Node }) {
+				p.Replicas++
+			}
+		}
+		peers = append(peers, p)
+	}
+	return peers
+}
+
+func (s *Service) serveHealth(ctx context.Context, _ admin.Empty) (admin.Health, error) {
+	return s.Health(ctx), nil
+}

@@ -1,0 +1,32 @@
+package tracing
+
+import (
+	"testing"
+
+	"github.com/covey-mail/covey/node/maillog"
+)
+
+func TestTraceHidesInternalErrors(t *testing.T) {
+	const internal = "write /var/lib/covey/log: input/output error"
+	entries := []maillog.Entry{
+		{Event: "transaction", Code: 451, Reason: internal},
+		{Event: "recipient refused", Code: 451, Reason: internal, Reply: "Try again later"},
+		{Event: "cannot read outbound message", Reason: internal},
+		{Event: "transaction", Code: 552, Reason: "over quota"},
+		{Event: "not forwarded", Reason: "spam"},
+		{Event: "transaction", Code: 250},
+	}
+	hideInternalErrors(entries)
+	const hidden = "an operator can see the cause"
+	for i, want := range []string{hidden, "Try again later", hidden, "over quota", "spam", ""} {
+		if got := entries[i].Reason; got != want {
+			t.Errorf("entry %d has the reason %q, want %q", i, got, want)
+		}
+	}
+}
+
+func TestTraceDropsTheZeroDeliveryID(t *testing.T) {
+	if got := describeEntry(1, &maillog.Entry{Delivery: "0000000000000000-0-0"}).Delivery; got != "" {
+		t.Errorf("a rejected message in an old log has the delivery ID %q", got)
+	}
+}

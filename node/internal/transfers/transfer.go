@@ -1,0 +1,74 @@
+package transfers
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/wire"
+	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/transfer"
+)
+
+// transferTimeout limits one transfer request, so that a leader that hangs is eventually replaced
+// by the new one.
+const transferTimeout = 20 * time.Second
+
+const unfinishedUpgrade = "this command needs every node to run this version of Covey; finish the upgrade first (see `covey status`)"
+
+// Transfer is a transfer.CallFunc. It passes a request to the shard's leader.
+func (s *Service) Transfer(ctx context.Context, shard covey.ShardID, request []byte) ([]byte, error) {
+	if s.cfg.Directory.Level() < directory.LevelBackup || !levelAllows(s.cfg.Directory.Level(), request) {
+		return nil, covey.Errorf(covey.Denied, unfinishedUpgrade)
+	}
+	if _, shards := s.cfg.Directory.Cluster(); shard == covey.DirectoryShard || uint32(shard) > shards {
+		return nil, covey.Errorf(covey.Invalid, "unknown shard %d", shard)
+	}
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	leader, err := s.cfg.Table.Leader(ctx, shard)
+	if err != nil {
+		return nil, err
+	}
+	if leader == s.cfg.Self {
+		return s.server.Serve(ctx, shard, request)
+	}
+	return s.cfg.Links.Call(ctx, leader, cluster.MethodTransfer, wire.AppendUint(nil, uint64(shard)), request)
+}
+
+// levelAllows reports whether all nodes know the records in a request. A backup from a newer cluster
+// can have others, which only the upgraded replicas would store.
+func levelAllows(level uint32, request []byte) bool {
+	firstUnknown := storage.SnoozeRecord
+	switch {
+	case level >= directory.LevelPeople:
+		return true
+	case level < directory.LevelInbound:
+		firstUnknown = storage.LessonRecord
+	case level < directory.LevelTeam:
+		firstUnknown = storage.ScriptRecord
+	}
+	return !slices.ContainsFunc(transfer.RecordKinds(request), func(k storage.RecordKind) bool { return k >= firstUnknown })
+}
+
+// serveTransfer handles the request that Transfer forwards.
+func (s *Service) serveTransfer(ctx context.Context, _ covey.NodeID, req []byte) ([]byte, error) {
+	r := wire.NewReader(req)
+	shard := r.Uint()
+	if shard != uint64(covey.ShardID(shard)) {
+		r.Fail("shard number")
+	}
+	if err := r.Err(); err != nil {
+		return nil, err
+	}
+	// An older node forwards records that it does not know. The error is temporary, because this node
+	// may also be about to learn that the level has been raised.
+	request := r.Raw(r.Len())
+	if !levelAllows(s.cfg.Directory.Level(), request) {
+		return nil, covey.Errorf(covey.Unavailable, unfinishedUpgrade)
+	}
+	return s.server.Serve(ctx, covey.ShardID(shard), request)
+}

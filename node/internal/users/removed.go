@@ -1,0 +1,45 @@
+package users
+
+import (
+	"context"
+	"strings"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/naming"
+)
+
+// RemovedUsers returns a page of the removed accounts that are still kept.
+func (s *Service) RemovedUsers(_ context.Context, p admin.RemovedPage) ([]admin.Account, error) {
+	const pageSize = 1000
+	prefix := strings.ToLower(p.Prefix)
+	local, domain := naming.SplitListed(prefix)
+	// The domain may have been removed too, so either name can be in either form of an IDN.
+	inDomain := func(a covey.Address, name string) bool {
+		return s.cfg.Directory.DomainName(a.Domain) == s.cfg.Directory.DomainName(name)
+	}
+	after := directory.Retained{Account: directory.Account{ID: p.After.ID}, Removed: p.After.Removed}
+	list := []admin.Account{}
+	for len(list) == 0 {
+		page, err := s.cfg.Directory.RetainedAccounts(after, pageSize)
+		if err != nil || len(page) == 0 {
+			return list, err
+		}
+		for _, after = range page {
+			if a := after.Address; inDomain(a, prefix) || strings.HasPrefix(a.Local, local) && (domain == "" || inDomain(a, domain)) {
+				list = append(list, s.cfg.Undelete.DescribeRetained(after))
+			}
+		}
+	}
+	return list, nil
+}
+
+// ReviveUser brings back a removed account with its mail, but without app passwords or sessions.
+func (s *Service) ReviveUser(ctx context.Context, r admin.ReviveRequest) (admin.Account, error) {
+	addr, err := naming.ParseOptionalAddress(r.Address)
+	if err != nil {
+		return admin.Account{}, err
+	}
+	return s.cfg.Undelete.Revive(ctx, r.ID, addr)
+}

@@ -1,0 +1,51 @@
+// Package users creates, changes, imports, shares and lists accounts. It leaves the consequences of
+// renaming or disabling one to package lifecycle. It checks no permissions, which is the job of
+// package control.
+package users
+
+import (
+	"context"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/logon"
+	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/node/internal/accountdata"
+	"github.com/covey-mail/covey/node/internal/aliases"
+	"github.com/covey-mail/covey/node/internal/lifecycle"
+	"github.com/covey-mail/covey/node/internal/logins"
+	"github.com/covey-mail/covey/node/internal/peers"
+	"github.com/covey-mail/covey/node/internal/secure"
+	"github.com/covey-mail/covey/node/internal/undelete"
+	"github.com/covey-mail/covey/node/route"
+)
+
+// A Config holds the dependencies of a Service. All fields are required.
+type Config struct {
+	Self      covey.NodeID
+	Links     *cluster.Links
+	Replicas  *cluster.Replicas
+	Directory *directory.Service
+	Table     *route.Table
+	Logon     *logon.Service
+
+	Peers       *peers.Client
+	Undelete    *undelete.Service
+	Secure      *secure.Service
+	AccountData *accountdata.Service
+	Lifecycle   *lifecycle.Service
+	Logins      *logins.Service
+	Aliases     *aliases.Service
+
+	CatchUp func(context.Context) error // waits a limited time for the directory's latest changes
+}
+
+// A Service manages accounts. It is safe for concurrent use.
+type Service struct{ cfg Config }
+
+// New returns a Service and registers its handlers for requests from other nodes.
+func New(cfg Config) *Service {
+	s := &Service{cfg: cfg}
+	cfg.Links.Handle(cluster.MethodAccounts, s.serveAccounts)
+	return s
+}

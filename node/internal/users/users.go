@@ -1,0 +1,158 @@
+package users
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
+)
+
+// AddUser creates an account, or converts one from the account database to a local account.
+func (s *Service) AddUser(ctx context.Context, r admin.UserRequest) (admin.User, error) {
+	addr, err := covey.ParseAddress(r.Address)
+	if err != nil {
+		return admin.User{}, err
+	}
+	secret, err := s.cfg.Logins.AllowedSecret(ctx, addr, r)
+	if err != nil {
+		return admin.User{}, err
+	}
+	quota := int64(directory.DefaultQuota)
+	if r.Quota != nil && *r.Quota >= 0 {
+		quota = *r.Quota
+	}
+	if err := s.cfg.Lifecycle.HandOverIfWithdrawn(ctx, addr); err != nil {
+		return admin.User{}, err
+	}
+	existing, _ := s.cfg.Directory.Lookup(ctx, addr) // AddAccount reports a failing directory
+	a, err := s.cfg.Directory.AddAccount(ctx, addr, secret, quota)
+	if err != nil {
+		return admin.User{}, err
+	}
+	if r.Disabled != nil && *r.Disabled {
+		outcome := directory.Added
+		if existing.ID == a.ID {
+			outcome = directory.Updated
+		}
+		if err := s.cfg.Lifecycle.DisableAdded(ctx, addr, outcome); err != nil {
+			return admin.User{}, err
+		}
+		a.Disabled = true
+	}
+	return s.describeUser(ctx, a)
+}
+
+// UpdateUser applies the fields that are set in r and returns the account. The changes are applied
+// one by one, so after an error some may have taken effect.
+func (s *Service) UpdateUser(ctx context.Context, r admin.UserRequest) (admin.User, error) {
+	addr, err := covey.ParseAddress(r.Address)
+	if err != nil {
+		return admin.User{}, err
+	}
+	if r.Disabled != nil && !*r.Disabled {
+		if err := s.cfg.Lifecycle.PrepareEnable(ctx, addr); err != nil {
+			return admin.User{}, err
+		}
+	}
+	if r.Password != nil || r.Hash != nil {
+		secret, err := s.cfg.Logins.AllowedSecret(ctx, addr, r)
+		if err != nil {
+			return admin.User{}, err
+		}
+		if err := s.setPassword(ctx, addr, secret); err != nil {
+			return admin.User{}, err
+		}
+	}
+	if r.Quota != nil || r.Disabled != nil {
+		quota := r.Quota
+		if quota != nil && *quota < 0 {
+			quota = new(int64(directory.DefaultQuota))
+		}
+		if err := s.cfg.Lifecycle.SetAccount(ctx, addr, quota, r.Disabled); err != nil {
+			return admin.User{}, err
+		}
+	}
+	if r.Migrating != nil {
+		c, err := s.cfg.Directory.Credentials(ctx, addr) // also finds accounts that so far exist only in the account database
+		if err == nil && (c.Migrating || *r.Migrating || s.cfg.Directory.Level() >= directory.LevelBackup) {
+			_, err = s.cfg.Directory.SetMigrating(ctx, directory.SetMigrating{Account: c.ID, Migrating: *r.Migrating})
+		}
+		if err != nil {
+			return admin.User{}, err
+		}
+	}
+	if r.Forward != nil {
+		if err := s.cfg.Aliases.SetForwarding(ctx, addr, r.Forward); err != nil {
+			return admin.User{}, err
+		}
+	}
+	if len(r.Info) > 0 {
+		var fields []directory.Field
+		for _, key := range slices.Sorted(maps.Keys(r.Info)) {
+			fields = append(fields, directory.Field{Key: key, Value: r.Info[key]})
+		}
+		if err := s.cfg.Directory.SetInfo(ctx, addr, fields...); err != nil {
+			return admin.User{}, err
+		}
+	}
+	if r.NoSecondFactor || r.NoAppPasswords {
+		if err := s.dropAuthenticators(ctx, addr, r); err != nil {
+			return admin.User{}, err
+		}
+	}
+	if r.NoFilters {
+		if err := s.cfg.AccountData.DisableFilters(ctx, addr); err != nil {
+			return admin.User{}, err
+		}
+	}
+	return s.Details(ctx, r.Address)
+}
+
+// setPassword changes a password and deletes the account's webmail sessions. They are tied to the
+// hash, and would become valid again if the old hash were restored.
+func (s *Service) setPassword(ctx context.Context, addr covey.Address, secret string) error {
+	before, _ := s.cfg.Directory.Credentials(ctx, addr) // SetPassword reports the error
+	if err := s.cfg.Directory.SetPassword(ctx, addr, secret); err != nil || before.Hash == secret {
+		return err
+	}
+	s.cfg.Logins.DropEndedSessions(ctx, addr)
+	return nil
+}
+
+// dropAuthenticators turns off two-factor authentication and removes app passwords, as r specifies.
+func (s *Service) dropAuthenticators(ctx context.Context, addr covey.Address, r admin.UserRequest) error {
+	a, err := s.cfg.Directory.Lookup(ctx, addr)
+	if err == nil && r.NoSecondFactor {
+		err = s.cfg.Logon.RemoveSecondFactor(ctx, a)
+	}
+	if err != nil || !r.NoAppPasswords {
+		return err
+	}
+	list, err := s.cfg.Logon.AppPasswords(ctx, a)
+	for _, p := range list {
+		if err := s.cfg.Logon.RemoveAppPassword(ctx, a, p.Name); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// RenameUser changes an account's address. The old address becomes an alias.
+func (s *Service) RenameUser(ctx context.Context, r admin.RenameRequest) (admin.User, error) {
+	from, err := covey.ParseAddress(r.Address)
+	if err != nil {
+		return admin.User{}, err
+	}
+	to, err := covey.ParseAddress(r.To)
+	if err != nil {
+		return admin.User{}, err
+	}
+	a, err := s.cfg.Lifecycle.Rename(ctx, from, to)
+	if err != nil {
+		return admin.User{}, err
+	}
+	return s.describeUser(ctx, a)
+}

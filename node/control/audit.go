@@ -40,9 +40,15 @@ type auditCall struct {
 
 func (s *Server) newAuditCall(c Caller, operation string, fields map[string]string) *auditCall {
 	e := directory.AuditEntry{
-		Call: rand.Int64(), Time: time.Now(), Who: clip(c.Name, directory.MaxAuditField), Role: string(c.Role), Via: string(c.Via),
-		Node: clip(s.cfg.Hostname, directory.MaxAuditField), Operation: operation,
-		Target: clip(auditTarget(fields), directory.MaxAuditField), Request: encodeFields(fields),
+		Call:      rand.Int64(),
+		Time:      time.Now(),
+		Who:       clip(c.Name, directory.MaxAuditField),
+		Role:      string(c.Role),
+		Via:       string(c.Via),
+		Node:      clip(s.cfg.Hostname, directory.MaxAuditField),
+		Operation: operation,
+		Target:    clip(auditTarget(fields), directory.MaxAuditField),
+		Request:   encodeFields(fields),
 	}
 	if c.Remote.IsValid() {
 		e.Remote = c.Remote.WithZone("").String()
@@ -63,7 +69,8 @@ func (s *Server) audited(ctx context.Context, a access, call *auditCall, run fun
 	var started error
 	if a == changesOther {
 		actor.Entry.Outcome = directory.AuditStarted
-		if started = s.record(ctx, call, directory.AuditStarted, call.guard); started != nil && call.caller.Via != ViaCLI {
+		started = s.record(ctx, call, directory.AuditStarted, call.guard)
+		if started != nil && call.caller.Via != ViaCLI {
 			err := errNotStarted(started)
 			s.recordResult(ctx, call, err, err)
 			return err
@@ -74,7 +81,8 @@ func (s *Server) audited(ctx context.Context, a access, call *auditCall, run fun
 		runCtx = directory.WithActor(ctx, actor)
 	}
 	err := run(runCtx)
-	switch recorded := actor.End(); {
+	recorded := actor.End()
+	switch {
 	case recorded == directory.AuditOutcome(err):
 		s.logCall(ctx, call, err, nil)
 	case a == changesDirectory && errors.Is(err, covey.Unknown): // if the change commits, so does its entry
@@ -110,7 +118,8 @@ func (s *Server) auditedSeries(ctx context.Context, call *auditCall, run func(co
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.ended || err != nil && !r.failed {
-		r.ended, r.failed = true, err != nil
+		r.ended = true
+		r.failed = err != nil
 		s.recordResult(ctx, r.auditCall, err, r.started)
 	}
 	return err
@@ -182,7 +191,8 @@ func auditFields[Req any](s *Server, req Req) map[string]string {
 		if text == "null" && value[0] != '"' || text == "" {
 			continue
 		}
-		if fields[name] = "(not logged)"; isLoggable(name) {
+		fields[name] = "(not logged)"
+		if isLoggable(name) {
 			fields[name] = clip(text, maxAuditValue)
 		}
 	}
@@ -204,7 +214,8 @@ func auditFields[Req any](s *Server, req Req) map[string]string {
 func (s *Server) importedAddresses(r admin.ImportRequest) (list string) {
 	for i := range r.Lines {
 		if addr, ok := users.ImportedAddress(r, i); ok && s.cfg.Directory.Local(addr.Domain) {
-			if list += addr.String() + " "; len(list) > maxAuditValue {
+			list += addr.String() + " "
+			if len(list) > maxAuditValue {
 				break
 			}
 		}
@@ -226,7 +237,9 @@ func isLoggable(field string) bool {
 		"hourly", "daily", "bounces", "author", "sent_by":
 		return true
 	}
-	return slices.ContainsFunc(append(settings.Cluster(), settings.Account()...), func(s settings.Setting) bool { return s.Field() == field })
+	return slices.ContainsFunc(append(settings.Cluster(), settings.Account()...), func(s settings.Setting) bool {
+		return s.Field() == field
+	})
 }
 
 // auditTarget returns the name of what a request applies to, if it has one.

@@ -75,8 +75,16 @@ func (s *Server) withStoredDomain(name string) string {
 
 func describeAudit(e directory.AuditEntry) admin.AuditEntry {
 	return admin.AuditEntry{
-		ID: e.ID, Time: e.Time, Who: e.Who, Role: admin.Role(e.Role), Via: e.Via, Remote: e.Remote, Node: e.Node,
-		Operation: e.Operation, Target: e.Target, Outcome: describeOutcome(e),
+		ID:        e.ID,
+		Time:      e.Time,
+		Who:       e.Who,
+		Role:      admin.Role(e.Role),
+		Via:       e.Via,
+		Remote:    e.Remote,
+		Node:      e.Node,
+		Operation: e.Operation,
+		Target:    e.Target,
+		Outcome:   describeOutcome(e),
 	}
 }
 

@@ -25,7 +25,8 @@ const (
 	ownerEntryCost = 50
 )
 
-var errTooManyChanges = covey.Errorf(covey.Limit, "%w", covey.Bound("too many changes; try again later, and use an import to create many accounts"))
+var errTooManyChanges = covey.Errorf(covey.Limit, "%w",
+	covey.Bound("too many changes; try again later, and use an import to create many accounts"))
 
 var errTooManyShares = covey.Errorf(covey.Limit, "%w", covey.Bound("too many changes; try again later"))
 
@@ -88,13 +89,15 @@ func (a *auditState) admitLocked(call *auditCall) error {
 	default:
 		return nil
 	}
-	key, now := auditCaller{call.entry.Who, call.entry.Via}, call.entry.Time
+	key := auditCaller{call.entry.Who, call.entry.Via}
+	now := call.entry.Time
 	refilled := a.refilled[key]
 	if refilled.Before(now) {
 		refilled = now
 		maps.DeleteFunc(a.refilled, func(_ auditCaller, t time.Time) bool { return t.Before(now) })
 	}
-	if refilled = refilled.Add(cost); refilled.Sub(now) > entryBurst*entryInterval {
+	refilled = refilled.Add(cost)
+	if refilled.Sub(now) > entryBurst*entryInterval {
 		if call.caller.Role == admin.MailboxOwner {
 			return errTooManyShares
 		}
@@ -111,7 +114,8 @@ func (a *auditState) admitLocked(call *auditCall) error {
 func (a *auditState) join(call *auditCall) (*series, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	key, now := seriesKey{auditCaller{call.entry.Who, call.entry.Via}, call.entry.Operation}, call.entry.Time
+	key := seriesKey{auditCaller{call.entry.Who, call.entry.Via}, call.entry.Operation}
+	now := call.entry.Time
 	maps.DeleteFunc(a.series, func(_ seriesKey, r *series) bool { return now.Sub(r.used) > seriesTimeout })
 	r := a.series[key]
 	if r == nil || !sameCommand(r.entry, call.entry) || slices.Contains(r.failedShards, call.shard) {
@@ -132,12 +136,14 @@ func (a *auditState) join(call *auditCall) (*series, error) {
 func (a *auditState) leave(r *series, call *auditCall, result error, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if r.used = now; result != nil {
+	r.used = now
+	if result != nil {
 		r.failedShards = append(r.failedShards, call.shard)
 	}
 }
 
 func sameCommand(a, b directory.AuditEntry) bool {
-	a.Call, a.Time = b.Call, b.Time
+	a.Call = b.Call
+	a.Time = b.Time
 	return a == b
 }

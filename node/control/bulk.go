@@ -20,20 +20,25 @@ func (s *Server) changeUsers(ctx context.Context, r admin.BulkRequest) ([]admin.
 	if err != nil {
 		return nil, err
 	}
-	outcomes, outages := make([]admin.BulkOutcome, len(r.Accounts)), 0
+	outcomes := make([]admin.BulkOutcome, len(r.Accounts))
+	outages := 0
 	for i, a := range r.Accounts {
 		o := &outcomes[i]
-		if o.Address = a.Address; outages == maxBulkOutages || ctx.Err() != nil {
+		o.Address = a.Address
+		if outages == maxBulkOutages || ctx.Err() != nil {
 			o.Error = "not attempted, because the cluster is not responding"
 			continue
 		}
-		if err = s.checkBulkAccount(ctx, a); err == nil {
+		err = s.checkBulkAccount(ctx, a)
+		if err == nil {
 			o.Warning, err = change(ctx, a.Address)
 		}
-		if outages++; !errors.Is(err, covey.Unavailable) && !errors.Is(err, covey.Unknown) {
+		outages++
+		if !errors.Is(err, covey.Unavailable) && !errors.Is(err, covey.Unknown) {
 			outages = 0
 		}
-		switch o.OK = err == nil; {
+		o.OK = err == nil
+		switch {
 		case o.OK:
 		case CallerOf(ctx).Via == ViaCLI:
 			o.Error = err.Error()

@@ -54,7 +54,8 @@ type rule[Req, Resp any] struct {
 }
 
 func (r *rule[Req, Resp]) call(ctx context.Context, req Req) (resp Resp, err error) {
-	s, a := r.s, accessOf(r.access, req)
+	s := r.s
+	a := accessOf(r.access, req)
 	changes := a == changesDirectory || a == changesOther
 	if changes && CallerOf(ctx).Via != ViaCLI { // see every role change that has been acknowledged
 		if err := s.catchUp(ctx); err != nil {
@@ -65,7 +66,8 @@ func (r *rule[Req, Resp]) call(ctx context.Context, req Req) (resp Resp, err err
 	c, err := s.refresh(ctx, CallerOf(ctx))
 	ran := false
 	run := func(ctx context.Context, req Req) (resp Resp, err error) {
-		if ran = true; !changes {
+		ran = true
+		if !changes {
 			return r.op(ctx, req)
 		}
 		call := s.newAuditCall(c, r.name, auditFields(s, req))

@@ -17,7 +17,9 @@ func (s *Server) StartImport(ctx context.Context, file *userfile.File) (string, 
 		return "", errNotAllowed
 	}
 	return s.imports.Start(importjob.Request{
-		Owner: c.Account, File: file, Explain: Message,
+		Owner:   c.Account,
+		File:    file,
+		Explain: Message,
 		Import: func(ctx context.Context, part admin.ImportRequest) (admin.ImportResult, error) {
 			return Run(WithCaller(ctx, c), s, ops.UserImport, part)
 		},

@@ -22,7 +22,12 @@ func withIssuer[Req, Resp any](s *Server, method func(context.Context, directory
 		if err != nil {
 			return resp, err
 		}
-		return method(ctx, directory.Issuer{Via: string(c.Via), Name: clip(c.Name, directory.MaxAuditField), Account: c.Account, Stamp: stamp}, r)
+		return method(ctx, directory.Issuer{
+			Via:     string(c.Via),
+			Name:    clip(c.Name, directory.MaxAuditField),
+			Account: c.Account,
+			Stamp:   stamp,
+		}, r)
 	}
 }
 
@@ -46,7 +51,8 @@ func (s *Server) issuerCaller(ctx context.Context, by directory.Issuer, operatio
 	c := Caller{Name: by.Name, Role: admin.Operator, Via: Via(by.Via), Account: by.Account}
 	if c.Via == ViaAPI {
 		t, _ := s.cfg.Directory.Token(by.Name) // refresh rejects a missing one
-		c.Role, c.tokenHash = naming.Role(t.Role), by.Stamp
+		c.Role = naming.Role(t.Role)
+		c.tokenHash = by.Stamp
 	}
 	c, err := s.refresh(ctx, c)
 	if err != nil {
@@ -84,16 +90,22 @@ func (s *Server) OpenInvitation(ctx context.Context, c logon.Conn, secret string
 		err = s.checkIssuer(ctx, i.Issuer, a)
 	}
 	if errors.Is(err, covey.Denied) || errors.Is(err, covey.NotFound) {
-		s.log.Info("invitation rejected because its issuer may no longer set the password", "account", a.Address.String(), "issuer", i.Issuer.Name, "via", i.Issuer.Via)
+		s.log.Info("invitation rejected because its issuer may no longer set the password",
+			"account", a.Address.String(), "issuer", i.Issuer.Name, "via", i.Issuer.Via)
 		err = directory.ErrNoInvitation
 	}
 	if err != nil {
 		return directory.Account{}, nil, err
 	}
 	return a, func(ctx context.Context, password string) error {
-		call := s.newAuditCall(ownerCaller(a, c.Remote), acceptOperation, map[string]string{"address": a.Address.String(), "by": i.Issuer.Name})
+		call := s.newAuditCall(ownerCaller(a, c.Remote), acceptOperation, map[string]string{
+			"address": a.Address.String(),
+			"by":      i.Issuer.Name,
+		})
 		call.guard = roles
-		err := s.audited(ctx, changesDirectory, call, func(ctx context.Context) error { return s.cfg.Directory.AcceptInvitation(ctx, i, password) })
+		err := s.audited(ctx, changesDirectory, call, func(ctx context.Context) error {
+			return s.cfg.Directory.AcceptInvitation(ctx, i, password)
+		})
 		if err == nil {
 			s.logins.DropEndedSessions(ctx, a.Address)
 		}

@@ -52,7 +52,10 @@ func newRow[Req, Resp any](op ops.Op[Req, Resp], a access, method Operation[Req,
 	bind := func(s *Server) operation {
 		r := &rule[Req, Resp]{s, name, a, method, limit}
 		return operation{
-			access: a, scoped: limit != nil, call: r.call, handle: func(mux *http.ServeMux) { admin.Handle(mux, name, r.call) },
+			access: a,
+			scoped: limit != nil,
+			call:   r.call,
+			handle: func(mux *http.ServeMux) { admin.Handle(mux, name, r.call) },
 		}
 	}
 	return row{name, bind}

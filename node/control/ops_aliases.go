@@ -39,9 +39,12 @@ func changeOwnSenders(ctx context.Context, d *scope, r admin.SendersRequest, op 
 
 // alias removes the targets in other domains, which an operator may have added.
 func (d *scope) alias(a admin.Alias) admin.Alias {
-	a.Targets, a.Missing = slices.DeleteFunc(a.Targets, d.foreign), slices.DeleteFunc(a.Missing, d.foreign)
-	a.Removed, a.Matching = slices.DeleteFunc(a.Removed, d.foreign), slices.DeleteFunc(a.Matching, d.foreign)
-	a.Senders, a.MissingSenders = slices.DeleteFunc(a.Senders, d.foreign), slices.DeleteFunc(a.MissingSenders, d.foreign)
+	a.Targets = slices.DeleteFunc(a.Targets, d.foreign)
+	a.Missing = slices.DeleteFunc(a.Missing, d.foreign)
+	a.Removed = slices.DeleteFunc(a.Removed, d.foreign)
+	a.Matching = slices.DeleteFunc(a.Matching, d.foreign)
+	a.Senders = slices.DeleteFunc(a.Senders, d.foreign)
+	a.MissingSenders = slices.DeleteFunc(a.MissingSenders, d.foreign)
 	a.Problem = d.redact(a.Problem)
 	return a
 }

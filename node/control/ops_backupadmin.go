@@ -13,13 +13,19 @@ func backupOperations(svc *backupadmin.Service, b *backups.Service) []row {
 	return []row{
 		newRow(ops.RestoreAccount, changesDirectory, svc.RestoreAccount, nil),
 		newRow(ops.BackupShow, readsCluster, noRequest(func(context.Context) admin.BackupStatus { return b.Status() }), nil),
-		newRow(ops.BackupBegin, readsCluster, func(context.Context, admin.Empty) (admin.Done, error) { return admin.Done{}, b.Supported() }, nil),
+		newRow(ops.BackupBegin, readsCluster, func(context.Context, admin.Empty) (admin.Done, error) {
+			return admin.Done{}, b.Supported()
+		}, nil),
 		newRow(ops.BackupClusters, readsCluster, noRequest(svc.Clusters), nil),
 		newRow(ops.BackupRuns, readsCluster, svc.BackupRuns, nil),
 		newRow(ops.BackupRestore, changesOther, svc.RestoreMail, nil),
 		newRow(ops.BackupSet, changesDirectory, b.Set, nil),
-		newRow(ops.BackupStart, changesDirectory, func(ctx context.Context, _ admin.Empty) (admin.BackupStatus, error) { return b.Request(ctx) }, nil),
-		newRow(ops.BackupKeys, changesOther, func(context.Context, admin.Empty) (admin.BackupSecrets, error) { return b.Secrets() }, nil),
+		newRow(ops.BackupStart, changesDirectory, func(ctx context.Context, _ admin.Empty) (admin.BackupStatus, error) {
+			return b.Request(ctx)
+		}, nil),
+		newRow(ops.BackupKeys, changesOther, func(context.Context, admin.Empty) (admin.BackupSecrets, error) {
+			return b.Secrets()
+		}, nil),
 		newRow(ops.BackupReport, changesDirectory, noResult(b.Report), nil),
 	}
 }

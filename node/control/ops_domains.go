@@ -30,7 +30,8 @@ func diagnoseOwnDomains(ctx context.Context, d *scope, r admin.DiagnoseRequest, 
 		return nil, errOutside
 	}
 	if len(r.Domains) == 0 {
-		if r.Domains = d.domains; len(r.Domains) == 0 {
+		r.Domains = d.domains
+		if len(r.Domains) == 0 {
 			return []admin.DomainReport{}, nil
 		}
 	}

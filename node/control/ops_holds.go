@@ -41,5 +41,7 @@ func heldAddress(r admin.HoldAccountRequest) string { return r.Address }
 
 func ownSendLimits(ctx context.Context, d *scope, r admin.Empty, op Operation[admin.Empty, []admin.SendLimitOverride]) ([]admin.SendLimitOverride, error) {
 	list, err := op(ctx, r)
-	return slices.DeleteFunc(list, func(o admin.SendLimitOverride) bool { return !d.owns(o.Name[strings.LastIndexByte(o.Name, '@')+1:]) }), err
+	return slices.DeleteFunc(list, func(o admin.SendLimitOverride) bool {
+		return !d.owns(o.Name[strings.LastIndexByte(o.Name, '@')+1:])
+	}), err
 }

@@ -26,7 +26,10 @@ func (s *Server) leaverOperations(svc *leavers.Service) []row {
 func (s *Server) authorizeCopy(ctx context.Context, job directory.MailCopy, from, to directory.Account) error {
 	c, err := s.issuerCaller(ctx, job.By, admin.UserLeave)
 	if err == nil && c.Role == admin.DomainAdmin {
-		err = (&scope{s, c.Domains}).leave(WithCaller(ctx, c), admin.LeaveRequest{Address: from.Address.String(), CopyTo: to.Address.String()})
+		err = (&scope{s, c.Domains}).leave(WithCaller(ctx, c), admin.LeaveRequest{
+			Address: from.Address.String(),
+			CopyTo:  to.Address.String(),
+		})
 	}
 	if errors.Is(err, covey.Denied) {
 		return covey.Errorf(covey.Denied, "the administrator who requested the copy is no longer allowed to")
@@ -39,7 +42,11 @@ func (s *Server) retainLeaver(ctx context.Context, a directory.Account, c direct
 	if err := s.cfg.Directory.CheckNotReceiving(a.ID); err != nil {
 		return err
 	}
-	call := s.newAuditCall(Caller{Name: c.By.Name, Role: admin.Role(c.Role), Via: Via(c.By.Via)}, admin.UserRemove, auditFields(s, admin.Name{Name: a.Address.String()}))
+	call := s.newAuditCall(Caller{
+		Name: c.By.Name,
+		Role: admin.Role(c.Role),
+		Via:  Via(c.By.Via),
+	}, admin.UserRemove, auditFields(s, admin.Name{Name: a.Address.String()}))
 	return s.audited(ctx, changesDirectory, call, func(ctx context.Context) error {
 		return s.lifecycle.Retain(ctx, a)
 	})
@@ -62,7 +69,8 @@ func (d *scope) leave(ctx context.Context, r admin.LeaveRequest) error {
 		err = d.targets(*r.Forward)
 	}
 	if err == nil && r.CopyTo != "" {
-		if err = d.changeAddress(ctx, r.CopyTo); errors.Is(err, errHasRole) {
+		err = d.changeAddress(ctx, r.CopyTo)
+		if errors.Is(err, errHasRole) {
 			if own, _ := d.s.users.Account(ctx, r.CopyTo); own.ID != 0 && own.ID == CallerOf(ctx).Account {
 				err = nil
 			}
@@ -77,7 +85,10 @@ func showOwnLeaver(ctx context.Context, d *scope, r admin.Name, op Operation[adm
 		return s.Kind == admin.SettingList && d.redact(s.Detail) != s.Detail
 	})
 	review := d.review(admin.Review{Settings: l.Settings, Problem: l.Problem})
-	l.Account, l.Settings, l.Problem, l.Copy = d.user(l.Account), review.Settings, review.Problem, d.mailCopy(l.Copy)
+	l.Account = d.user(l.Account)
+	l.Settings = review.Settings
+	l.Problem = review.Problem
+	l.Copy = d.mailCopy(l.Copy)
 	l.Reply = d.redact(l.Reply)
 	return l, err
 }
@@ -101,6 +112,7 @@ func (d *scope) mailCopy(c admin.MailCopy) admin.MailCopy {
 	if c.To != "" && !d.ownsAddress(c.To) {
 		c.To = "an account in another domain"
 	}
-	c.Folder, c.Problem = d.redact(c.Folder), d.redact(c.Problem)
+	c.Folder = d.redact(c.Folder)
+	c.Problem = d.redact(c.Problem)
 	return c
 }

@@ -38,7 +38,8 @@ func ownSessions(ctx context.Context, d *scope, r admin.SessionsRequest, op Oper
 func (d *scope) sessions(all admin.Sessions) {
 	for _, list := range [][]admin.Logon{all.Open, all.Past, all.Failed} {
 		for i := range list {
-			list[i].Node, list[i].Host = "", ""
+			list[i].Node = ""
+			list[i].Host = ""
 			for _, address := range []*string{&list[i].Delegate, &list[i].Mailbox} {
 				if *address != "" && !d.ownsAddress(*address) {
 					*address = "an account in another domain"

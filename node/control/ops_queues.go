@@ -23,9 +23,12 @@ func queueOperations(svc *queues.Service) []row {
 
 // OutboundQueue returns the part of the outbound queue that the caller of its methods may see.
 func (s *Server) OutboundQueue() OutboundQueue {
-	return OutboundQueue{Shards: int(s.cfg.Directory.Shards()), Page: func(ctx context.Context, r admin.OutgoingRequest) (admin.OutgoingPage, error) {
-		return Run(ctx, s, ops.OutgoingMail, r)
-	}}
+	return OutboundQueue{
+		Shards: int(s.cfg.Directory.Shards()),
+		Page: func(ctx context.Context, r admin.OutgoingRequest) (admin.OutgoingPage, error) {
+			return Run(ctx, s, ops.OutgoingMail, r)
+		},
+	}
 }
 
 // ownLocalQueue lists the deliveries that wait for the scope's accounts.
@@ -37,14 +40,16 @@ func ownLocalQueue(ctx context.Context, d *scope, r admin.QueueRequest, op Opera
 	kept := []admin.Queued{}
 	for _, q := range all.Deliveries {
 		q.Recipients = slices.DeleteFunc(q.Recipients, func(to admin.QueuedRecipient) bool { return !d.ownsAddress(to.Address) })
-		if q.Left = len(q.Recipients); q.Error != "" {
+		q.Left = len(q.Recipients)
+		if q.Error != "" {
 			q.Error = "the mailbox is temporarily unavailable"
 		}
 		if q.Left > 0 {
 			kept = append(kept, q)
 		}
 	}
-	all.Total, all.Deliveries = len(kept), queues.Oldest(kept, cmp.Or(r.Limit, queues.DefaultQueued))
+	all.Total = len(kept)
+	all.Deliveries = queues.Oldest(kept, cmp.Or(r.Limit, queues.DefaultQueued))
 	return all, err
 }
 
@@ -66,7 +71,8 @@ func ownOutgoing(ctx context.Context, d *scope, r admin.OutgoingRequest, op Oper
 	page, err := op(ctx, r)
 	for _, m := range page.Messages {
 		for i := range m.Recipients {
-			m.Recipients[i].Node, m.Recipients[i].Reply = "", d.redact(m.Recipients[i].Reply)
+			m.Recipients[i].Node = ""
+			m.Recipients[i].Reply = d.redact(m.Recipients[i].Reply)
 		}
 	}
 	return page, err

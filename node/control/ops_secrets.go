@@ -11,6 +11,8 @@ import (
 func secretOperations(svc *secrets.Service) []row {
 	return []row{
 		newRow(ops.SecretList, readsCluster, noRequest(svc.Secrets), nil),
-		newRow(ops.SecretRotate, changesOther, func(ctx context.Context, _ admin.Empty) (admin.Secrets, error) { return svc.RotateSecret(ctx) }, nil),
+		newRow(ops.SecretRotate, changesOther, func(ctx context.Context, _ admin.Empty) (admin.Secrets, error) {
+			return svc.RotateSecret(ctx)
+		}, nil),
 	}
 }

@@ -51,7 +51,8 @@ func secureOwnUser(ctx context.Context, d *scope, r admin.SecureRequest, op Oper
 			return admin.Secured{}, err
 		}
 		if slices.ContainsFunc(shares, func(s admin.Share) bool { return d.foreign(s.Delegate) }) {
-			return admin.Secured{}, covey.Errorf(covey.Denied, "%w", covey.Bound("only an operator can remove a share with another domain; secure the account without removing shares"))
+			return admin.Secured{}, covey.Errorf(covey.Denied, "%w",
+				covey.Bound("only an operator can remove a share with another domain; secure the account without removing shares"))
 		}
 	}
 	report, err := op(ctx, r)

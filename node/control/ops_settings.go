@@ -24,7 +24,8 @@ func (s *Server) UpdateSettings(ctx context.Context, r admin.Settings) (admin.Se
 		return admin.Settings{}, err
 	}
 	current, err := store.Current()
-	current.PendingShards, current.SieveExtensions = len(s.cfg.Directory.Growth().Pending), account.SieveExtensions(s.cfg.Directory.Level())
+	current.PendingShards = len(s.cfg.Directory.Growth().Pending)
+	current.SieveExtensions = account.SieveExtensions(s.cfg.Directory.Level())
 	return current, err
 }
 
@@ -37,12 +38,19 @@ func (s *Server) ValidateSettings(ctx context.Context, r admin.Settings) error {
 	}
 	err := s.settingsStore(ctx).Validate(ctx, r)
 	if errors.Is(err, covey.Denied) {
-		return s.audited(ctx, changesDirectory, s.newAuditCall(c, admin.ClusterSet, auditFields(s, r)), func(context.Context) error { return err })
+		return s.audited(ctx, changesDirectory, s.newAuditCall(c, admin.ClusterSet, auditFields(s, r)), func(context.Context) error {
+			return err
+		})
 	}
 	return err
 }
 
 func (s *Server) settingsStore(ctx context.Context) settings.Store {
 	via := CallerOf(ctx).Via
-	return settings.Store{Directory: s.cfg.Directory, Hostname: s.cfg.Hostname, AddShards: s.moves.AddShards, Remote: via == ViaConsole || via == ViaAPI}
+	return settings.Store{
+		Directory: s.cfg.Directory,
+		Hostname:  s.cfg.Hostname,
+		AddShards: s.moves.AddShards,
+		Remote:    via == ViaConsole || via == ViaAPI,
+	}
 }

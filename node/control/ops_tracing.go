@@ -32,7 +32,8 @@ func ownTrace(ctx context.Context, d *scope, r admin.TraceRequest, op Operation[
 		if e.Subject != "" && d.involvesClosedMailbox(ctx, e) {
 			e.Subject = ""
 		}
-		had, sent := len(e.To), d.ownedAt(cmp.Or(e.Via, e.From), e.Time)
+		had := len(e.To)
+		sent := d.ownedAt(cmp.Or(e.Via, e.From), e.Time)
 		e.To = slices.DeleteFunc(e.To, func(to admin.TracedRecipient) bool {
 			if d.ownsAddress(to.Address) {
 				return !d.ownedAt(to.Address, e.Time)
@@ -42,9 +43,14 @@ func ownTrace(ctx context.Context, d *scope, r admin.TraceRequest, op Operation[
 		if len(e.To) == 0 && (had > 0 || !sent) {
 			continue
 		}
-		e.Node, e.Recipients, e.Resent = "", len(e.To), 0
-		e.Queued, e.About = min(e.Queued, len(e.To)), min(e.About, len(e.To))
-		e.Reason, e.Reply, e.Verdict = d.redact(e.Reason), d.redact(e.Reply), d.redact(e.Verdict)
+		e.Node = ""
+		e.Recipients = len(e.To)
+		e.Resent = 0
+		e.Queued = min(e.Queued, len(e.To))
+		e.About = min(e.About, len(e.To))
+		e.Reason = d.redact(e.Reason)
+		e.Reply = d.redact(e.Reply)
+		e.Verdict = d.redact(e.Verdict)
 		kept = append(kept, e)
 	}
 	all.Entries = kept
@@ -67,5 +73,7 @@ func (d *scope) involvesClosedMailbox(ctx context.Context, e admin.Traced) bool 
 			return dir.IsAdmin(a.ID) || d.ownsAddress(name) && !d.ownsAddress(a.Address.String())
 		})
 	}
-	return closed(e.User) || closed(e.From) || slices.ContainsFunc(e.To, func(to admin.TracedRecipient) bool { return closed(to.Address) })
+	return closed(e.User) || closed(e.From) || slices.ContainsFunc(e.To, func(to admin.TracedRecipient) bool {
+		return closed(to.Address)
+	})
 }

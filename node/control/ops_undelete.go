@@ -32,7 +32,10 @@ func (d *scope) ownsAccount(a admin.Account) bool {
 	if a.Removed.IsZero() {
 		return d.owns(domain)
 	}
-	return d.ownsRetained(directory.Retained{Account: directory.Account{Address: covey.Address{Domain: domain}}, Removed: a.Removed})
+	return d.ownsRetained(directory.Retained{
+		Account: directory.Account{Address: covey.Address{Domain: domain}},
+		Removed: a.Removed,
+	})
 }
 
 // ownDeleted is like ownRemoved.
@@ -42,8 +45,10 @@ func ownDeleted(ctx context.Context, d *scope, r admin.DeletedAccountsRequest, o
 		if err != nil || len(list) == 0 {
 			return []admin.DeletedAccount{}, err
 		}
-		r.Shard, r.After = list[len(list)-1].Shard, list[len(list)-1].ID
-		if list = slices.DeleteFunc(list, func(a admin.DeletedAccount) bool { return !d.ownsAccount(a.Account) }); len(list) > 0 {
+		r.Shard = list[len(list)-1].Shard
+		r.After = list[len(list)-1].ID
+		list = slices.DeleteFunc(list, func(a admin.DeletedAccount) bool { return !d.ownsAccount(a.Account) })
+		if len(list) > 0 {
 			return list, nil
 		}
 	}

@@ -34,7 +34,9 @@ func (s *Server) userOperations(svc *users.Service) []row {
 
 // user removes the nodes, and forwarding to other domains, from an account's description.
 func (d *scope) user(u admin.User) admin.User {
-	u.Nodes, u.Leader, u.Host = []string{}, "", ""
+	u.Nodes = []string{}
+	u.Leader = ""
+	u.Host = ""
 	if u.Forward != nil {
 		*u.Forward.To = slices.DeleteFunc(*u.Forward.To, d.foreign)
 		u.Forward.SetMissingTargets(slices.DeleteFunc(u.Forward.MissingTargets(), d.foreign))
@@ -89,7 +91,8 @@ func importOwnUsers(ctx context.Context, d *scope, r admin.ImportRequest, op Ope
 	for i, line := range r.Lines {
 		// The importer must see exactly the lines that are checked here.
 		line = strings.TrimRight(strings.TrimLeft(line, "\ufeff"), "\r")
-		if r.Lines[i] = line; strings.Contains(line, "\n") {
+		r.Lines[i] = line
+		if strings.Contains(line, "\n") {
 			return admin.ImportResult{}, covey.Errorf(covey.Invalid, "line %d contains a line break", r.First+i)
 		}
 		if addr, ok := users.ImportedAddress(r, i); ok {
@@ -109,7 +112,8 @@ func ownRemoved(ctx context.Context, d *scope, p admin.RemovedPage, op Operation
 			return []admin.Account{}, err
 		}
 		p.After = list[len(list)-1]
-		if list = slices.DeleteFunc(list, func(a admin.Account) bool { return !d.ownsAccount(a) }); len(list) > 0 {
+		list = slices.DeleteFunc(list, func(a admin.Account) bool { return !d.ownsAccount(a) })
+		if len(list) > 0 {
 			return list, nil
 		}
 	}
@@ -162,5 +166,7 @@ func sharesInScope(ctx context.Context, d *scope, r admin.Name, op Operation[adm
 		}
 	}
 	list, err := op(ctx, r)
-	return slices.DeleteFunc(list, func(s admin.Share) bool { return !d.ownsAddress(s.Address) || !d.ownsAddress(s.Delegate) }), err
+	return slices.DeleteFunc(list, func(s admin.Share) bool {
+		return !d.ownsAddress(s.Address) || !d.ownsAddress(s.Delegate)
+	}), err
 }

@@ -32,7 +32,14 @@ func (s *Server) AccountCaller(ctx context.Context, id covey.AccountID, remote n
 	if err != nil || g.Role == directory.NoRole {
 		return Caller{}, covey.Errorf(covey.Denied, "%w", covey.Bound("this account is not an admin"))
 	}
-	return Caller{Name: a.Address.String(), Role: naming.Role(g.Role), Domains: g.Domains, Via: ViaConsole, Remote: remote, Account: id}, nil
+	return Caller{
+		Name:    a.Address.String(),
+		Role:    naming.Role(g.Role),
+		Domains: g.Domains,
+		Via:     ViaConsole,
+		Remote:  remote,
+		Account: id,
+	}, nil
 }
 
 // TokenCaller authenticates an API token. It has the rate limits and errors of
@@ -42,7 +49,14 @@ func (s *Server) TokenCaller(ctx context.Context, c logon.Conn, token string) (C
 	if err != nil {
 		return Caller{}, err
 	}
-	return Caller{Name: t.Name, Role: naming.Role(t.Role), Domains: t.Domains, Via: ViaAPI, Remote: c.Remote, tokenHash: string(t.Hash)}, nil
+	return Caller{
+		Name:      t.Name,
+		Role:      naming.Role(t.Role),
+		Domains:   t.Domains,
+		Via:       ViaAPI,
+		Remote:    c.Remote,
+		tokenHash: string(t.Hash),
+	}, nil
 }
 
 // refresh returns c with its current role, which may have changed since c was authenticated.
@@ -94,8 +108,16 @@ func (s *Server) changeRole(ctx context.Context, name string, g directory.Grant)
 
 func (s *Server) describeAdmin(c *directory.Credentials) admin.Admin {
 	g := s.cfg.Directory.Role(c.ID)
-	twoFactor := slices.ContainsFunc(c.Authenticators, func(a directory.Authenticator) bool { return a.Kind == directory.SecondFactor })
-	return admin.Admin{Address: c.Address.String(), ID: c.ID, Role: naming.Role(g.Role), Domains: g.Domains, TwoFactor: twoFactor || c.Policy().TwoFactor}
+	twoFactor := slices.ContainsFunc(c.Authenticators, func(a directory.Authenticator) bool {
+		return a.Kind == directory.SecondFactor
+	})
+	return admin.Admin{
+		Address:   c.Address.String(),
+		ID:        c.ID,
+		Role:      naming.Role(g.Role),
+		Domains:   g.Domains,
+		TwoFactor: twoFactor || c.Policy().TwoFactor,
+	}
 }
 
 // Admins returns the accounts that have a role, sorted by address.
@@ -127,7 +149,13 @@ func (s *Server) CreateToken(ctx context.Context, r admin.TokenRequest) (admin.N
 	secret, hash := logon.NewToken(r.Name)
 	caller := CallerOf(ctx)
 	creator := directory.Creator{Who: clip(caller.Name, directory.MaxAuditField), Via: string(caller.Via)}
-	t, err := s.cfg.Directory.AddToken(ctx, directory.Token{Name: r.Name, Grant: g, Hash: hash, Expires: r.Expires, Creator: creator})
+	t, err := s.cfg.Directory.AddToken(ctx, directory.Token{
+		Name:    r.Name,
+		Grant:   g,
+		Hash:    hash,
+		Expires: r.Expires,
+		Creator: creator,
+	})
 	if err != nil {
 		return admin.NewToken{}, err
 	}
@@ -161,8 +189,14 @@ func (s *Server) RevokeToken(ctx context.Context, name string) error {
 
 func describeToken(t directory.Token) admin.Token {
 	return admin.Token{
-		Name: t.Name, Role: naming.Role(t.Role), Domains: t.Domains, Created: t.Created, Expires: t.Expires, Expired: t.Expired(time.Now()),
-		CreatedBy: t.Creator.Who, CreatedVia: t.Creator.Via,
+		Name:       t.Name,
+		Role:       naming.Role(t.Role),
+		Domains:    t.Domains,
+		Created:    t.Created,
+		Expires:    t.Expires,
+		Expired:    t.Expired(time.Now()),
+		CreatedBy:  t.Creator.Who,
+		CreatedVia: t.Creator.Via,
 	}
 }
 

@@ -47,7 +47,8 @@ func (d *scope) ownsAddress(address string) bool {
 func (d *scope) foreign(address string) bool {
 	_, domain, _ := naming.CutAddress(strings.Trim(address, "<> "))
 	dir := d.s.cfg.Directory
-	if domain = dir.DomainName(domain); !d.owns(domain) {
+	domain = dir.DomainName(domain)
+	if !d.owns(domain) {
 		return dir.Local(domain)
 	}
 	return slices.ContainsFunc(d.aliasChain(domain), func(name string) bool { return !d.owns(name) })
@@ -185,7 +186,8 @@ var domainWord = regexp.MustCompile(`[\pL\pM\pN][\pL\pM\pN.-]*`)
 // redact returns a free text, such as an error message, unless it names another local domain.
 func (d *scope) redact(text string) string {
 	for _, word := range domainWord.FindAllString(text, -1) {
-		if word = strings.TrimRight(word, "."); d.s.cfg.Directory.Local(word) && !d.owns(word) {
+		word = strings.TrimRight(word, ".")
+		if d.s.cfg.Directory.Local(word) && !d.owns(word) {
 			return "the details concern another domain; ask an operator"
 		}
 	}
@@ -236,7 +238,12 @@ func ownPage[T any](ctx context.Context, d *scope, p admin.Page, op Operation[ad
 		if len(list) == limit || only != "" && d.s.cfg.Directory.DomainName(only) != domain {
 			continue
 		}
-		part, err := op(ctx, admin.Page{Prefix: naming.Alias(covey.Address{Local: local, Domain: domain}), After: p.After, Limit: limit - len(list), Names: p.Names})
+		part, err := op(ctx, admin.Page{
+			Prefix: naming.Alias(covey.Address{Local: local, Domain: domain}),
+			After:  p.After,
+			Limit:  limit - len(list),
+			Names:  p.Names,
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -252,7 +259,8 @@ func hideNodes(list []admin.SilentNode) {
 	}
 }
 
-var errDelegateElsewhere = covey.Errorf(covey.Denied, "%w", covey.Bound("only an operator can do that, because the account has access to a mailbox that you do not manage"))
+var errDelegateElsewhere = covey.Errorf(covey.Denied, "%w",
+	covey.Bound("only an operator can do that, because the account has access to a mailbox that you do not manage"))
 
 // changeLogin is changeAddress for a change that could let the domain admin log in as the account.
 // That would also open the mailboxes shared with it, so the admin must be able to open those anyway.

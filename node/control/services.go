@@ -73,7 +73,10 @@ type services struct {
 // addSharedServices creates the services that the others build on.
 func (s *Server) addSharedServices(cfg Config) {
 	s.peers = peers.New(peers.Config{
-		Self: cfg.Folder.ID, Hostname: cfg.Hostname, Links: cfg.Links, Directory: cfg.Directory,
+		Self:      cfg.Folder.ID,
+		Hostname:  cfg.Hostname,
+		Links:     cfg.Links,
+		Directory: cfg.Directory,
 	})
 	s.view = shardview.New(shardview.Config{
 		Self:      cfg.Folder.ID,
@@ -94,8 +97,16 @@ func (s *Server) addSharedServices(cfg Config) {
 		Mailboxes: cfg.Mailboxes,
 	})
 	s.dns = dnscheck.New(dnscheck.Config{
-		Self: cfg.Folder.ID, Links: cfg.Links, Peers: s.peers, Directory: cfg.Directory, Keys: cfg.Keys,
-		Listening: cfg.Listening, Endpoint: cfg.Endpoint, Sources: cfg.Sources, Resolver: cfg.Resolver, Smarthost: cfg.Smarthost,
+		Self:      cfg.Folder.ID,
+		Links:     cfg.Links,
+		Peers:     s.peers,
+		Directory: cfg.Directory,
+		Keys:      cfg.Keys,
+		Listening: cfg.Listening,
+		Endpoint:  cfg.Endpoint,
+		Sources:   cfg.Sources,
+		Resolver:  cfg.Resolver,
+		Smarthost: cfg.Smarthost,
 	})
 	s.scheduled = scheduled.Guard{Directory: cfg.Directory, Shards: cfg.Shards, Mailboxes: cfg.Mailboxes, Logger: s.log}
 	s.accountData = accountdata.New(accountdata.Config{
@@ -124,8 +135,13 @@ func (s *Server) addSharedServices(cfg Config) {
 		Logger:      s.log,
 	})
 	s.undelete = undelete.New(undelete.Config{
-		Directory: cfg.Directory, Transfer: s.transfers.Transfer,
-		Removed: s.steps.RunRemoved, Recovered: s.steps.RunRecovered, DropMail: s.steps.RunPurge, IsExternal: s.logins.IsExternalAccount, Logger: s.log,
+		Directory:  cfg.Directory,
+		Transfer:   s.transfers.Transfer,
+		Removed:    s.steps.RunRemoved,
+		Recovered:  s.steps.RunRecovered,
+		DropMail:   s.steps.RunPurge,
+		IsExternal: s.logins.IsExternalAccount,
+		Logger:     s.log,
 	})
 	s.lifecycle = lifecycle.New(lifecycle.Config{
 		Directory:      cfg.Directory,
@@ -150,9 +166,19 @@ func (s *Server) addAccountServices(cfg Config) {
 		OwnDomains:     callerDomains,
 	})
 	s.secure = secure.New(secure.Config{
-		Self: cfg.Folder.ID, Directory: cfg.Directory, Logon: cfg.Logon, Source: cfg.Accounts, Mailboxes: cfg.Mailboxes,
-		Table: cfg.Table, Peers: s.peers, Sessions: s.logins.Sessions, Tokens: s.Tokens,
-		ReviewScheduled: s.accountData.ReviewShard, RecheckSessions: cfg.RecheckSessions, Explain: explain, Logger: s.log,
+		Self:            cfg.Folder.ID,
+		Directory:       cfg.Directory,
+		Logon:           cfg.Logon,
+		Source:          cfg.Accounts,
+		Mailboxes:       cfg.Mailboxes,
+		Table:           cfg.Table,
+		Peers:           s.peers,
+		Sessions:        s.logins.Sessions,
+		Tokens:          s.Tokens,
+		ReviewScheduled: s.accountData.ReviewShard,
+		RecheckSessions: cfg.RecheckSessions,
+		Explain:         explain,
+		Logger:          s.log,
 	})
 	s.users = users.New(users.Config{
 		Self:        cfg.Folder.ID,
@@ -172,8 +198,10 @@ func (s *Server) addAccountServices(cfg Config) {
 	})
 	s.imports = importjob.New(cfg.Folder.ID, s.peers)
 	s.invite = invite.New(invite.Config{
-		Directory: cfg.Directory, Delivery: cfg.Delivery, Logger: s.log,
-		Own: func() autoconfig.Settings { return cfg.Endpoint().Settings },
+		Directory: cfg.Directory,
+		Delivery:  cfg.Delivery,
+		Logger:    s.log,
+		Own:       func() autoconfig.Settings { return cfg.Endpoint().Settings },
 		All: func(ctx context.Context) (list []autoconfig.Settings) {
 			for _, e := range s.dns.Endpoints(ctx) {
 				list = append(list, e.Settings)
@@ -182,8 +210,14 @@ func (s *Server) addAccountServices(cfg Config) {
 		},
 	})
 	s.mailCopies = mailcopy.New(mailcopy.Config{
-		Directory: cfg.Directory, Mail: transfer.NewClient(s.transfers.Transfer), Retain: s.retainLeaver, Explain: Message,
-		Authorize: s.authorizeCopy, ReviewScheduled: s.accountData.RequestReview, Leads: s.view.LeadsDirectory, Logger: s.log,
+		Directory:       cfg.Directory,
+		Mail:            transfer.NewClient(s.transfers.Transfer),
+		Retain:          s.retainLeaver,
+		Explain:         Message,
+		Authorize:       s.authorizeCopy,
+		ReviewScheduled: s.accountData.RequestReview,
+		Leads:           s.view.LeadsDirectory,
+		Logger:          s.log,
 	})
 	s.leavers = leavers.New(leavers.Config{
 		Directory:   cfg.Directory,
@@ -262,7 +296,11 @@ func (s *Server) addClusterServices(cfg Config) {
 		ACME:     cfg.ACME,
 	})
 	s.compaction = compaction.New(compaction.Config{
-		Local: cfg.Compaction, Self: cfg.Folder.ID, Peers: s.peers, Connected: cfg.Links.Connected, Logger: s.log,
+		Local:     cfg.Compaction,
+		Self:      cfg.Folder.ID,
+		Peers:     s.peers,
+		Connected: cfg.Links.Connected,
+		Logger:    s.log,
 	})
 	s.moves = moves.New(moves.Config{
 		Self:           cfg.Folder.ID,

@@ -34,7 +34,8 @@ func (s *Service) DropMail(ctx context.Context, d directory.Drop) error {
 // serveDrop handles the requests that DropMail and ReviewScheduled forward.
 func (s *Service) serveDrop(ctx context.Context, _ covey.NodeID, req []byte) ([]byte, error) {
 	r := wire.NewReader(req)
-	shard, account := r.Uint(), covey.AccountID(r.Uint())
+	shard := r.Uint()
+	account := covey.AccountID(r.Uint())
 	if shard != uint64(covey.ShardID(shard)) {
 		r.Fail("shard number")
 	}

@@ -61,7 +61,11 @@ func (s *Service) user(a directory.Account) *account.User {
 
 // DropFilterRecord deletes one of an account's filter records.
 func (s *Service) DropFilterRecord(ctx context.Context, a directory.Account, key string) error {
-	return s.cfg.Mailboxes.Account(a.ID, a.Shard, 0).PutRecords(ctx, storage.RecordChange{Op: storage.DropRecord, Kind: storage.FilterRecord, Key: key})
+	return s.cfg.Mailboxes.Account(a.ID, a.Shard, 0).PutRecords(ctx, storage.RecordChange{
+		Op:   storage.DropRecord,
+		Kind: storage.FilterRecord,
+		Key:  key,
+	})
 }
 
 // EndLeaving turns off the reply of a disabled account that is about to be enabled. It would otherwise

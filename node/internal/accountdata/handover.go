@@ -28,7 +28,8 @@ func (s *Service) HandOverShard(ctx context.Context, a directory.Account) error 
 	case s.cfg.Directory.Level() >= directory.LevelOwners:
 		_, err = s.cfg.Links.Call(ctx, leader, cluster.MethodDisableFilters, append(wire.AppendUint(nil, uint64(a.ID)), handOverFlag))
 	case s.cfg.Directory.Level() >= directory.LevelTeam: // the leader may be too old to do more than this
-		if err = s.DisableFilters(ctx, a.Address); err == nil {
+		err = s.DisableFilters(ctx, a.Address)
+		if err == nil {
 			err = s.DropFilterRecord(ctx, a, rules.VacationKey)
 		}
 	}
@@ -43,7 +44,8 @@ func (s *Service) EndVacation(ctx context.Context, a directory.Account) error {
 	if s.cfg.Directory.Level() < directory.LevelFilters {
 		return nil
 	}
-	user, mail := s.user(a), s.cfg.Mailboxes.Account(a.ID, a.Shard, 0)
+	user := s.user(a)
+	mail := s.cfg.Mailboxes.Account(a.ID, a.Shard, 0)
 	v, err := user.Vacation(ctx)
 	if errors.Is(err, covey.Corrupt) {
 		err = s.DropFilterRecord(ctx, a, rules.VacationKey)

@@ -36,7 +36,8 @@ func (s *Service) ReviewScheduled(ctx context.Context, a directory.Account) {
 // ReviewShard is ReviewScheduled for a caller that knows only the shard.
 func (s *Service) ReviewShard(ctx context.Context, shard covey.ShardID) {
 	if err := s.RequestReview(ctx, shard); err != nil {
-		s.cfg.Logger.Warn("scheduled messages will be held, released or canceled when their shard is reachable", "shard", uint32(shard), "err", err)
+		s.cfg.Logger.Warn("scheduled messages will be held, released or canceled when their shard is reachable",
+			"shard", uint32(shard), "err", err)
 	}
 }
 
@@ -101,8 +102,10 @@ func (s *Service) reviewDue(ctx context.Context, last map[covey.ShardID]review) 
 	}
 	_, shards := s.cfg.Directory.Cluster()
 	for shard := covey.ShardID(1); shard <= covey.ShardID(shards); shard++ {
-		start, shardErr := time.Now(), error(nil)
-		switch leader, _ := s.cfg.Table.Known(shard); {
+		start := time.Now()
+		shardErr := error(nil)
+		leader, _ := s.cfg.Table.Known(shard)
+		switch {
 		case leader != s.cfg.Self:
 			continue
 		case removal != 0 && removal != last[shard].removal:

@@ -56,12 +56,14 @@ func (s *Service) Aliases(ctx context.Context, p admin.Page) ([]admin.Alias, err
 	if err != nil {
 		return nil, err
 	}
-	list, limit := []admin.Alias{}, page.Limit
+	list := []admin.Alias{}
+	limit := page.Limit
 	prefix := covey.Address{Local: page.Prefix}.Key().Local
 	var describeErr error
 	err = s.eachAlias(ctx, page, func(a directory.Alias) bool {
 		if strings.HasPrefix(a.Address.Local, prefix) {
-			switch alias, err := s.describeAlias(a); {
+			alias, err := s.describeAlias(a)
+			switch {
 			case err == nil:
 				list = append(list, alias)
 			case !errors.Is(err, covey.NotFound): // removed meanwhile
@@ -148,13 +150,18 @@ func (s *Service) describeAlias(a directory.Alias) (admin.Alias, error) {
 	alias := s.describeTargets(a, targets)
 	senders, err := s.cfg.Directory.AliasSenders(a.Address)
 	if len(senders) > 0 {
-		alias.Senders, alias.MissingSenders = editableTargets(senders), missingTargets(senders)
+		alias.Senders = editableTargets(senders)
+		alias.MissingSenders = missingTargets(senders)
 	}
 	return alias, err
 }
 
 func (s *Service) describeTargets(a directory.Alias, targets []directory.Target) admin.Alias {
-	alias := admin.Alias{Address: naming.Alias(a.Address), Origin: naming.Origin(a.Origin), Targets: editableTargets(targets)}
+	alias := admin.Alias{
+		Address: naming.Alias(a.Address),
+		Origin:  naming.Origin(a.Origin),
+		Targets: editableTargets(targets),
+	}
 	alias.Missing = missingTargets(targets)
 	if a.Options&directory.List != 0 {
 		alias.List = new(true)
@@ -185,7 +192,8 @@ func parseAlias(r admin.Alias) (covey.Address, []covey.Address, error) {
 		if addr.Local == "" || strings.HasPrefix(t, "@") { // another domain for a catch-all, and otherwise everyone
 			parse = naming.ParseAlias
 		}
-		if targets[i], err = parse(t); err != nil {
+		targets[i], err = parse(t)
+		if err != nil {
 			return addr, nil, err
 		}
 	}

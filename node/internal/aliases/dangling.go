@@ -50,7 +50,8 @@ func missingTargets(targets []directory.Target) (missing []string) {
 	}
 	for _, t := range targets {
 		if name := naming.Alias(t.Address); !skip[name] {
-			missing, skip[name] = append(missing, name), true
+			missing = append(missing, name)
+			skip[name] = true
 		}
 	}
 	return missing

@@ -19,8 +19,10 @@ func (s *Service) SetForwarding(ctx context.Context, addr covey.Address, r *admi
 	if err != nil {
 		return err
 	}
-	if f.To = directory.Editable(targets); len(f.To) == 0 {
-		if f.KeepCopy = true; r.To == nil {
+	f.To = directory.Editable(targets)
+	if len(f.To) == 0 {
+		f.KeepCopy = true
+		if r.To == nil {
 			return covey.Errorf(covey.Invalid, "account %s does not forward its mail; add --forward", addr)
 		}
 	}
@@ -28,9 +30,11 @@ func (s *Service) SetForwarding(ctx context.Context, addr covey.Address, r *admi
 		f.KeepCopy = *r.KeepCopy
 	}
 	if r.To != nil {
-		f.To, f.SetBy = make([]covey.Address, len(*r.To)), directory.SetByOperator
+		f.To = make([]covey.Address, len(*r.To))
+		f.SetBy = directory.SetByOperator
 		for i, to := range *r.To {
-			if f.To[i], err = covey.ParseAddress(to); err != nil {
+			f.To[i], err = covey.ParseAddress(to)
+			if err != nil {
 				return err
 			}
 		}
@@ -41,13 +45,20 @@ func (s *Service) SetForwarding(ctx context.Context, addr covey.Address, r *admi
 // DescribeForwarding returns nil if the account does not forward.
 func (s *Service) DescribeForwarding(c *directory.Credentials) (*admin.Forwarding, error) {
 	targets, err := s.cfg.Directory.ForwardTargets(c)
-	f, to := c.Forwarding(), editableTargets(targets)
+	f := c.Forwarding()
+	to := editableTargets(targets)
 	if len(targets) == 0 {
 		return nil, err
 	}
-	sources := map[directory.ForwardSource]string{directory.SetByOperator: "operator", directory.SetByUser: "user", directory.SetBySource: "database"}
+	sources := map[directory.ForwardSource]string{
+		directory.SetByOperator: "operator",
+		directory.SetByUser:     "user",
+		directory.SetBySource:   "database",
+	}
 	desc := &admin.Forwarding{
-		To: &to, KeepCopy: &f.KeepCopy, SetBy: sources[f.SetBy],
+		To:        &to,
+		KeepCopy:  &f.KeepCopy,
+		SetBy:     sources[f.SetBy],
 		Suspended: f.SetBy == directory.SetByUser && (c.Disabled || c.Blocked() || !s.cfg.Directory.UserForwarding()),
 	}
 	desc.SetMissingTargets(missingTargets(targets))

@@ -24,10 +24,12 @@ func (s *Service) RemoveAliasMembers(ctx context.Context, r admin.Alias) error {
 
 func (s *Service) editAlias(ctx context.Context, r admin.Alias, edit directory.AliasEdit) (err error) {
 	c := directory.EditAlias{Edit: edit}
-	if c.Address, c.Targets, err = parseAlias(r); err != nil {
+	c.Address, c.Targets, err = parseAlias(r)
+	if err != nil {
 		return err
 	}
-	if c.Senders, err = parseSenders(r.Senders); err != nil {
+	c.Senders, err = parseSenders(r.Senders)
+	if err != nil {
 		return err
 	}
 	for option, on := range map[directory.AliasOptions]*bool{directory.List: r.List, directory.MembersOnly: r.MembersOnly, directory.NamedSenders: r.NamedSenders} {
@@ -45,7 +47,8 @@ func (s *Service) editAlias(ctx context.Context, r admin.Alias, edit directory.A
 	case r.Everyone != nil:
 		s.setEveryone(&c, *r.Everyone)
 	case len(c.Targets)+len(c.Senders) == 0 && c.Set|c.Clear == 0:
-		return covey.Errorf(covey.Invalid, "alias %s has no targets; specify an address, or remove the alias with `covey alias remove`", r.Address)
+		return covey.Errorf(covey.Invalid,
+			"alias %s has no targets; specify an address, or remove the alias with `covey alias remove`", r.Address)
 	}
 	return s.cfg.Directory.EditAlias(ctx, c)
 }
@@ -54,13 +57,16 @@ func (s *Service) editAlias(ctx context.Context, r admin.Alias, edit directory.A
 func (s *Service) setEveryone(c *directory.EditAlias, on bool) {
 	everyone := covey.Address{Domain: c.Address.Domain}
 	keepsTargets := c.Edit == directory.ReplaceTargets && len(c.Targets) == 0
-	switch current, _ := s.cfg.Directory.Alias(c.Address); { // the change reports an unknown alias
+	current, _ := s.cfg.Directory.Alias(c.Address)
+	switch { // the change reports an unknown alias
 	case on && keepsTargets:
-		c.Edit, c.Targets = directory.AddTargets, []covey.Address{everyone}
+		c.Edit = directory.AddTargets
+		c.Targets = []covey.Address{everyone}
 	case on:
 		c.Targets = append(c.Targets, everyone)
 	case keepsTargets && current.Everyone():
-		c.Edit, c.Targets = directory.RemoveTargets, []covey.Address{everyone}
+		c.Edit = directory.RemoveTargets
+		c.Targets = []covey.Address{everyone}
 	case c.Address.Local != "":
 		c.Targets = slices.DeleteFunc(c.Targets, func(t covey.Address) bool { return t.Local == "" })
 	}
@@ -69,7 +75,8 @@ func (s *Service) setEveryone(c *directory.EditAlias, on bool) {
 func parseSenders(names []string) (list []covey.Address, err error) {
 	list = make([]covey.Address, len(names))
 	for i, name := range names {
-		if list[i], err = covey.ParseAddress(name); err != nil {
+		list[i], err = covey.ParseAddress(name)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -80,10 +87,12 @@ func parseSenders(names []string) (list []covey.Address, err error) {
 func (s *Service) EditSenders(edit directory.AliasEdit) func(context.Context, admin.SendersRequest) error {
 	return func(ctx context.Context, r admin.SendersRequest) (err error) {
 		c := directory.EditAlias{Edit: directory.ReplaceTargets, SenderEdit: edit}
-		if c.Address, err = naming.ParseAlias(r.Address); err != nil {
+		c.Address, err = naming.ParseAlias(r.Address)
+		if err != nil {
 			return err
 		}
-		if c.Senders, err = parseSenders(r.Senders); err != nil {
+		c.Senders, err = parseSenders(r.Senders)
+		if err != nil {
 			return err
 		}
 		if len(c.Senders) == 0 {
@@ -113,15 +122,18 @@ func (s *Service) AliasMembers(ctx context.Context, r admin.MembersRequest) (pag
 		}
 	}
 	if r.Search != "" {
-		if list, err = dir.MatchMembers(list, r.Search); err != nil {
+		list, err = dir.MatchMembers(list, r.Search)
+		if err != nil {
 			return page, err
 		}
 	}
-	page.Matches, page.Members = len(list), []admin.Member{}
+	page.Matches = len(list)
+	page.Members = []admin.Member{}
 	if r.Limit <= 0 || r.Limit > naming.PageSize {
 		r.Limit = naming.PageSize
 	}
-	if list = slices.DeleteFunc(list, func(m directory.Member) bool { return m.Address.String() <= r.After }); len(list) > r.Limit {
+	list = slices.DeleteFunc(list, func(m directory.Member) bool { return m.Address.String() <= r.After })
+	if len(list) > r.Limit {
 		list, page.Next = list[:r.Limit], list[r.Limit-1].Address.String()
 	}
 	for _, m := range list {
@@ -129,7 +141,12 @@ func (s *Service) AliasMembers(ctx context.Context, r admin.MembersRequest) (pag
 		if err != nil {
 			return page, err
 		}
-		page.Members = append(page.Members, admin.Member{Address: naming.Alias(m.Address), Name: name, Kind: s.memberKind(m), Automatic: m.Automatic})
+		page.Members = append(page.Members, admin.Member{
+			Address:   naming.Alias(m.Address),
+			Name:      name,
+			Kind:      s.memberKind(m),
+			Automatic: m.Automatic,
+		})
 	}
 	return page, nil
 }

@@ -48,9 +48,11 @@ func (s *Service) ShowAlias(ctx context.Context, name string) (admin.Alias, erro
 
 // sizeWarning returns a warning if an alias reaches too many accounts or soon will, and otherwise "".
 func (s *Service) sizeWarning(ctx context.Context, alias covey.Address) string {
-	switch x, err := s.cfg.Directory.Members(ctx, alias); {
+	x, err := s.cfg.Directory.Members(ctx, alias)
+	switch {
 	case errors.Is(err, covey.Limit):
-		return fmt.Sprintf("all mail for %s is deferred, because it exceeds the limit of 10,000 accounts or 500 external addresses", naming.Alias(alias))
+		return fmt.Sprintf("all mail for %s is deferred, because it exceeds the limit of 10,000 accounts or 500 external addresses",
+			naming.Alias(alias))
 	case len(x.Accounts) >= nearlyFull:
 		return fmt.Sprintf("%s is close to the limit of 10,000 accounts, above which all its mail is deferred", naming.Alias(alias))
 	}
@@ -78,7 +80,8 @@ func (s *Service) largeLists(ctx context.Context) (warnings []string, err error)
 
 // nestingWarnings explains where nested lists change who can post to an alias.
 func (s *Service) nestingWarnings(ctx context.Context, a directory.Alias) (warnings []string, err error) {
-	dir, hidden := s.cfg.Directory, s.cfg.HiddenFrom(ctx)
+	dir := s.cfg.Directory
+	hidden := s.cfg.HiddenFrom(ctx)
 	warn := func(format string, others []covey.Address) {
 		others = slices.DeleteFunc(others, func(other covey.Address) bool { return other == a.Address || hidden(other) })
 		for _, other := range others[:min(len(others), maxWarnings)] {
@@ -132,12 +135,15 @@ func TypoWarning(t covey.Address, own []string) string {
 // oneTypoApart reports whether two texts differ by one added, missing or wrong character, or by two
 // adjacent characters that are swapped.
 func oneTypoApart(first, second string) bool {
-	a, b := []rune(first), []rune(second)
+	a := []rune(first)
+	b := []rune(second)
 	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
-		a, b = a[1:], b[1:]
+		a = a[1:]
+		b = b[1:]
 	}
 	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
+		a = a[:len(a)-1]
+		b = b[:len(b)-1]
 	}
 	return max(len(a), len(b)) == 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
 }

@@ -36,7 +36,8 @@ func (s *Service) RestoreAccount(ctx context.Context, r admin.RestoreAccountRequ
 		return admin.Account{}, err
 	}
 	if !r.Saved.IsZero() {
-		if r.Account, err = s.cfg.Directory.SavedAt(r.Account, r.Saved); err != nil {
+		r.Account, err = s.cfg.Directory.SavedAt(r.Account, r.Saved)
+		if err != nil {
 			return admin.Account{}, err
 		}
 	}

@@ -28,7 +28,10 @@ func (s *Service) Domains(context.Context) []admin.Domain {
 	list := []admin.Domain{}
 	for _, d := range s.cfg.Directory.Domains() {
 		list = append(list, admin.Domain{
-			Name: d.Name, Accounts: int(d.Accounts), Aliases: int(d.Aliases), AliasOf: s.cfg.Directory.AliasOf(d.Name),
+			Name:             d.Name,
+			Accounts:         int(d.Accounts),
+			Aliases:          int(d.Aliases),
+			AliasOf:          s.cfg.Directory.AliasOf(d.Name),
 			RequireTwoFactor: s.cfg.Directory.DomainRequiresTwoFactor(d.Name),
 		})
 	}
@@ -48,7 +51,8 @@ func (s *Service) DomainDNS(ctx context.Context, r admin.DNSRequest) (a admin.DN
 	if !s.cfg.Directory.Local(r.Domain) {
 		return admin.DNSAnswer{Records: []admin.DNSRecord{}, Notes: []string{}}, errUnknownDomain(r.Domain)
 	}
-	if a, err = s.cfg.DNS.Records(ctx, r); err == nil && !s.cfg.SeesInternals(ctx) {
+	a, err = s.cfg.DNS.Records(ctx, r)
+	if err == nil && !s.cfg.SeesInternals(ctx) {
 		a = dnscheck.WithoutNodeDetails(a)
 	}
 	return a, err

@@ -25,7 +25,8 @@ func (s *Service) Keys(_ context.Context, name string) ([]admin.Key, error) {
 
 // keysOf describes the keys of a domain, in the order in which they take effect.
 func (s *Service) keysOf(domain string) (list []admin.Key) {
-	now, keys := time.Now(), s.cfg.Directory.Keys(domain)
+	now := time.Now()
+	keys := s.cfg.Directory.Keys(domain)
 	signing, _ := directory.Signing(keys, now)
 	for i, k := range keys {
 		key := admin.Key{Domain: k.Domain, Selector: k.Selector, State: admin.KeyOld, Made: k.Made, Signs: k.Signs}

@@ -29,7 +29,11 @@ func (s *Service) keepHeld(ctx context.Context, a directory.Account, handedOver 
 		return 0, err
 	}
 	return held.Messages, s.cfg.Directory.AddFormerHold(ctx, directory.FormerHold{
-		Account: a.ID, Address: a.Address.String(), Reason: h.Reason, Since: h.Since, HandedOver: handedOver,
+		Account:    a.ID,
+		Address:    a.Address.String(),
+		Reason:     h.Reason,
+		Since:      h.Since,
+		HandedOver: handedOver,
 	})
 }
 
@@ -59,7 +63,8 @@ func describeFormerHold(h directory.FormerHold) admin.AccountHold {
 // endFormerHold is endHold for a former user.
 func (s *Service) endFormerHold(ctx context.Context, a queues.Author, change admin.OutgoingChange) (admin.HeldMail, error) {
 	if change == admin.ReleaseOutgoing && s.cfg.Directory.SendHold(a.ID).Active() {
-		return admin.HeldMail{}, covey.Errorf(covey.Conflict, "%w", covey.Bound("the account's current user is on hold too; end that hold first"))
+		return admin.HeldMail{}, covey.Errorf(covey.Conflict, "%w",
+			covey.Bound("the account's current user is on hold too; end that hold first"))
 	}
 	r := admin.OutgoingRequest{Change: change, OnlyAuthorHeld: change == admin.ReleaseOutgoing}
 	a.Limit(&r)

@@ -108,7 +108,8 @@ func (s *Service) endHold(ctx context.Context, name string, change admin.Outgoin
 		r.Change = change
 		by.Limit(&r)
 		res, err := s.cfg.Queues.WholeQueue().Change(ctx, r)
-		total.Messages, total.Recipients = total.Messages+res.Messages, total.Recipients+res.Recipients
+		total.Messages = total.Messages + res.Messages
+		total.Recipients = total.Recipients + res.Recipients
 		return err
 	}
 	if change == admin.DropOutgoing { // first, because the queue holds a message only once it is due
@@ -118,7 +119,8 @@ func (s *Service) endHold(ctx context.Context, name string, change admin.Outgoin
 	}
 	err = d.UpdateSendHold(ctx, a.ID, func(h *directory.SendHold) {
 		if h.Since.Equal(since) && !h.Ending {
-			h.Ending, h.Released = true, time.Now().UTC()
+			h.Ending = true
+			h.Released = time.Now().UTC()
 		}
 	})
 	if err != nil {
@@ -154,7 +156,9 @@ func (s *Service) ResetSending(ctx context.Context, a directory.Account) error {
 		return err
 	}
 	return d.UpdateAccountSendLimits(ctx, a.ID, func(l *directory.SendLimits) {
-		l.Hourly, l.Daily, l.Bounces = directory.InheritLimit, directory.InheritLimit, directory.InheritLimit
+		l.Hourly = directory.InheritLimit
+		l.Daily = directory.InheritLimit
+		l.Bounces = directory.InheritLimit
 	})
 }
 
@@ -168,12 +172,15 @@ func (s *Service) AddStatus(_ context.Context, status *admin.Status) {
 		return
 	}
 	f := admin.Finding{
-		Check: "sending", Status: admin.FindingProblem, Code: admin.CodeAccountsHeld,
+		Check:   "sending",
+		Status:  admin.FindingProblem,
+		Code:    admin.CodeAccountsHeld,
 		Message: fmt.Sprintf("the outbound mail of %s is on hold (%s)", held[0].Name(), held[0].Reason),
 		Fix:     "see `covey sending held`, then release or remove the mail",
 	}
 	if len(held) > 1 {
 		f.Message = fmt.Sprintf("the outbound mail of %d accounts is on hold, including %s", len(held), held[0].Name())
 	}
-	status.Warnings, status.Problems = append(status.Warnings, f), append(status.Problems, f.Line())
+	status.Warnings = append(status.Warnings, f)
+	status.Problems = append(status.Problems, f.Line())
 }

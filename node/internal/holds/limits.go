@@ -22,7 +22,8 @@ func (s *Service) domainSending(ctx context.Context, name string) (admin.Sending
 	if err := d.CatchUp(ctx); err != nil {
 		return admin.Sending{}, err
 	}
-	if name = d.DomainName(name); !d.Local(name) {
+	name = d.DomainName(name)
+	if !d.Local(name) {
 		return admin.Sending{}, covey.Errorf(covey.NotFound, "unknown domain %.255s", name)
 	}
 	limits := sendlimit.Limits(d, directory.Account{Address: covey.Address{Domain: name}}, s.cfg.OutboundRecipients)
@@ -44,7 +45,11 @@ func (s *Service) Sending(ctx context.Context, name string) (admin.Sending, erro
 		return admin.Sending{Address: by.Former.Address, Hold: new(describeFormerHold(by.Former)), HeldMail: held}, err
 	}
 	a := by.Current
-	res := admin.Sending{Address: a.Address.String(), Hold: s.describeHold(a), Limits: admin.SendLimits(sendlimit.Limits(s.cfg.Directory, a, s.cfg.OutboundRecipients))}
+	res := admin.Sending{
+		Address: a.Address.String(),
+		Hold:    s.describeHold(a),
+		Limits:  admin.SendLimits(sendlimit.Limits(s.cfg.Directory, a, s.cfg.OutboundRecipients)),
+	}
 	if res.Limits != (admin.SendLimits{}) { // otherwise nothing is counted
 		if used, err := s.cfg.SendUsage(ctx, a); err == nil {
 			res.Used = &used
@@ -59,7 +64,8 @@ func (s *Service) Sending(ctx context.Context, name string) (admin.Sending, erro
 
 // SendLimitOverrides returns the domains and accounts that have their own limits, sorted by name.
 func (s *Service) SendLimitOverrides(context.Context, admin.Empty) ([]admin.SendLimitOverride, error) {
-	all, list := s.cfg.Directory.SendLimitOverrides(), []admin.SendLimitOverride{}
+	all := s.cfg.Directory.SendLimitOverrides()
+	list := []admin.SendLimitOverride{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		list = append(list, admin.SendLimitOverride{Name: name, SendLimits: admin.SendLimits(all[name])})
 	}
@@ -69,7 +75,9 @@ func (s *Service) SendLimitOverrides(context.Context, admin.Empty) ([]admin.Send
 // SetSendLimits changes the limits of an account or a domain.
 func (s *Service) SetSendLimits(ctx context.Context, r admin.SendLimitsRequest) error {
 	update := func(l *directory.SendLimits) {
-		l.Hourly, l.Daily, l.Bounces = *cmp.Or(r.Hourly, &l.Hourly), *cmp.Or(r.Daily, &l.Daily), *cmp.Or(r.Bounces, &l.Bounces)
+		l.Hourly = *cmp.Or(r.Hourly, &l.Hourly)
+		l.Daily = *cmp.Or(r.Daily, &l.Daily)
+		l.Bounces = *cmp.Or(r.Bounces, &l.Bounces)
 	}
 	if IsDomain(r.Name) {
 		return s.cfg.Directory.UpdateDomainSendLimits(ctx, r.Name, update)

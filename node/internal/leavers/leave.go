@@ -49,7 +49,12 @@ func (s *Service) Leave(ctx context.Context, by directory.Issuer, r admin.LeaveR
 		return admin.MailCopy{}, err
 	}
 	err = s.cfg.Directory.StartMailCopy(ctx, directory.MailCopy{
-		From: a.ID, To: colleague.ID, Folder: copyFolder(a.Address), Remove: r.Remove, By: by, Role: string(s.cfg.RoleOf(ctx)),
+		From:   a.ID,
+		To:     colleague.ID,
+		Folder: copyFolder(a.Address),
+		Remove: r.Remove,
+		By:     by,
+		Role:   string(s.cfg.RoleOf(ctx)),
 	})
 	if err != nil {
 		return admin.MailCopy{}, err
@@ -68,9 +73,11 @@ func (s *Service) checkLeave(ctx context.Context, a directory.Account, r admin.L
 	replies := r.Reply != nil && strings.TrimSpace(*r.Reply) != ""
 	switch {
 	case (replies || r.CopyTo != "") && s.cfg.Directory.Level() < directory.LevelPeople:
-		return colleague, covey.Errorf(covey.Unavailable, "%w", covey.Bound("some nodes run an older version of Covey; upgrade them before you copy mail or set a reply"))
+		return colleague, covey.Errorf(covey.Unavailable, "%w",
+			covey.Bound("some nodes run an older version of Covey; upgrade them before you copy mail or set a reply"))
 	case r.Remove && r.CopyTo == "":
-		return colleague, covey.Errorf(covey.Invalid, "the account is removed only once its mail is copied, so name a colleague; to remove it without a copy, run `covey user remove`")
+		return colleague, covey.Errorf(covey.Invalid,
+			"the account is removed only once its mail is copied, so name a colleague; to remove it without a copy, run `covey user remove`")
 	case r.Disable && a.Origin != directory.FromCovey:
 		return colleague, covey.Errorf(covey.Invalid, "account %s comes from SQL or LDAP: disable it there first", a.Address)
 	case replies && !r.Disable && !a.Disabled:
@@ -81,7 +88,8 @@ func (s *Service) checkLeave(ctx context.Context, a directory.Account, r admin.L
 	if err != nil || r.CopyTo == "" {
 		return colleague, err
 	}
-	switch colleague, err = s.cfg.Users.Account(ctx, r.CopyTo); {
+	colleague, err = s.cfg.Users.Account(ctx, r.CopyTo)
+	switch {
 	case err != nil:
 	case colleague.ID == a.ID:
 		err = covey.Errorf(covey.Invalid, "cannot copy the mail of %s to the same account", a.Address)

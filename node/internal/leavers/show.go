@@ -30,27 +30,34 @@ func (s *Service) Leaving(ctx context.Context, name string) (l admin.Leaving, er
 	if err != nil {
 		return l, err
 	}
-	if l.Account, err = s.cfg.Users.Details(ctx, review.Address); err != nil {
+	l.Account, err = s.cfg.Users.Details(ctx, review.Address)
+	if err != nil {
 		return l, err
 	}
 	a, err := s.cfg.Directory.ByID(ctx, l.Account.ID)
 	if err != nil {
 		return l, err
 	}
-	if l.Settings, err = s.memberships(ctx, a); err != nil {
+	l.Settings, err = s.memberships(ctx, a)
+	if err != nil {
 		return l, err
 	}
-	if l.Copy, err = s.MailCopy(ctx, naming.AccountID(a.ID)); err != nil && !errors.Is(err, covey.NotFound) {
+	l.Copy, err = s.MailCopy(ctx, naming.AccountID(a.ID))
+	if err != nil && !errors.Is(err, covey.NotFound) {
 		return l, err
 	}
 	// The review describes the role and the access to other mailboxes less precisely.
-	l.Settings = append(l.Settings, slices.DeleteFunc(review.Settings, func(s admin.AccountSetting) bool { return s.Kind == admin.SettingAccess })...)
+	l.Settings = append(l.Settings, slices.DeleteFunc(review.Settings, func(s admin.AccountSetting) bool {
+		return s.Kind == admin.SettingAccess
+	})...)
 
 	ctx, cancel := context.WithTimeout(ctx, leavingTimeout)
 	defer cancel()
 	scheduled, scheduledErr := s.scheduledMail(ctx, a)
-	l.Settings, l.Problem = append(l.Settings, scheduled...), review.Problem
-	if l.Reply, err = s.leavingReply(ctx, a); cmp.Or(scheduledErr, err) != nil {
+	l.Settings = append(l.Settings, scheduled...)
+	l.Problem = review.Problem
+	l.Reply, err = s.leavingReply(ctx, a)
+	if cmp.Or(scheduledErr, err) != nil {
 		l.Problem = cmp.Or(l.Problem, "the account's mailbox is unavailable")
 	}
 	return l, nil
@@ -106,7 +113,10 @@ func (s *Service) scheduledMail(ctx context.Context, a directory.Account) (list 
 				to += fmt.Sprintf(" and %d more", n)
 			}
 			list = append(list, admin.AccountSetting{
-				Kind: admin.SettingScheduled, Detail: "to " + to + ", due " + m.NotBefore.UTC().Format("2006-01-02 15:04 MST"), Off: m.Recipients[0].Held, Changed: m.Time,
+				Kind:    admin.SettingScheduled,
+				Detail:  "to " + to + ", due " + m.NotBefore.UTC().Format("2006-01-02 15:04 MST"),
+				Off:     m.Recipients[0].Held,
+				Changed: m.Time,
 			})
 		}
 		return nil
@@ -144,7 +154,8 @@ func (s *Service) MailCopy(ctx context.Context, name string) (admin.MailCopy, er
 		if err != nil {
 			return admin.MailCopy{}, err
 		}
-		if id = uint64(a.ID); id == 0 {
+		id = uint64(a.ID)
+		if id == 0 {
 			id = uint64(retained[0].ID)
 		}
 	}
@@ -155,12 +166,23 @@ func (s *Service) MailCopy(ctx context.Context, name string) (admin.MailCopy, er
 	}
 	to, err := s.cfg.Directory.ByID(ctx, c.To)
 	desc := admin.MailCopy{
-		Account: c.From, Address: c.Folder, To: to.Address.String(), Folder: c.Folder, Remove: c.Remove,
-		State: copyStates[c.State], Problem: c.Problem, Messages: c.Messages, Bytes: c.Bytes, Done: min(max(c.Done, 0), c.Messages), Updated: c.Updated,
+		Account:  c.From,
+		Address:  c.Folder,
+		To:       to.Address.String(),
+		Folder:   c.Folder,
+		Remove:   c.Remove,
+		State:    copyStates[c.State],
+		Problem:  c.Problem,
+		Messages: c.Messages,
+		Bytes:    c.Bytes,
+		Done:     min(max(c.Done, 0), c.Messages),
+		Updated:  c.Updated,
 	}
 	if from, err := s.cfg.Directory.ByID(ctx, c.From); err == nil {
-		if desc.Address = from.Address.String(); c.State == directory.CopyRemoved { // it has been recovered
-			desc.State, desc.Remove = admin.CopyVerified, false
+		desc.Address = from.Address.String()
+		if c.State == directory.CopyRemoved { // it has been recovered
+			desc.State = admin.CopyVerified
+			desc.Remove = false
 		}
 	}
 	return desc, err
@@ -175,14 +197,16 @@ func (s *Service) AddStatus(ctx context.Context, status *admin.Status) {
 		}
 		f := admin.Finding{Check: "accounts", Status: admin.FindingProblem, Code: admin.CodeCopyFailed}
 		if from, err := s.cfg.Directory.ByID(ctx, c.From); err == nil {
-			f.Message, f.Fix = "the mail of "+from.Address.String()+" could not be copied to a colleague", "see `covey user leave "+from.Address.String()+"`"
+			f.Message = "the mail of " + from.Address.String() + " could not be copied to a colleague"
+			f.Fix = "see `covey user leave " + from.Address.String() + "`"
 		} else if from, err := s.cfg.Directory.RetainedByID(c.From); err == nil {
 			f.Message = "the removed account " + from.Address.String() + " is kept because its mail could not be copied to a colleague"
 			f.Fix = "recover the account and repeat the copy, or delete its mail with `covey user remove --purge " + naming.AccountID(c.From) + "`"
 		} else {
 			continue
 		}
-		status.Warnings, status.Problems = append(status.Warnings, f), append(status.Problems, f.Line())
+		status.Warnings = append(status.Warnings, f)
+		status.Problems = append(status.Problems, f.Line())
 		return
 	}
 }

@@ -47,7 +47,10 @@ func (s *Service) TryAccountDB(ctx context.Context, r admin.AccountsRequest) (ad
 	case len(entry.Targets) > 0:
 		found.Kind = "alias"
 	case entry.There:
-		found.Kind, found.Quota, found.Disabled, found.Password = "account", entry.Quota, entry.Disabled, entry.Password
+		found.Kind = "account"
+		found.Quota = entry.Quota
+		found.Disabled = entry.Disabled
+		found.Password = entry.Password
 	}
 	return found, nil
 }

@@ -62,7 +62,9 @@ func (s *Service) UnlinkUser(ctx context.Context, r admin.LinkRequest) error {
 	if err != nil {
 		return err
 	}
-	links := slices.DeleteFunc(c.Identities(), func(i directory.Identity) bool { return r.Subject != "" && i.Subject != r.Subject })
+	links := slices.DeleteFunc(c.Identities(), func(i directory.Identity) bool {
+		return r.Subject != "" && i.Subject != r.Subject
+	})
 	if len(links) == 0 {
 		return covey.Errorf(covey.NotFound, "account %s has no such link: see `covey user show %s`", c.Address, c.Address)
 	}

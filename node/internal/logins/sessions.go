@@ -44,7 +44,12 @@ func (s *Service) Sessions(ctx context.Context, r admin.SessionsRequest) (admin.
 		return admin.Sessions{}, s.explainNoAccount(addr, err)
 	}
 	names := s.cfg.Peers.Hostnames(ctx)
-	result := admin.Sessions{Address: a.Address.String(), Open: []admin.Logon{}, Past: []admin.Logon{}, Failed: []admin.Logon{}}
+	result := admin.Sessions{
+		Address: a.Address.String(),
+		Open:    []admin.Logon{},
+		Past:    []admin.Logon{},
+		Failed:  []admin.Logon{},
+	}
 	nodes, silent := s.Logons(ctx, a.ID, limit)
 	result.Silent = silent
 	for id, logins := range nodes {
@@ -58,7 +63,8 @@ func (s *Service) Sessions(ctx context.Context, r admin.SessionsRequest) (admin.
 	for _, list := range []*[]admin.Logon{&result.Open, &result.Past, &result.Failed} {
 		slices.SortFunc(*list, func(a, b admin.Logon) int { return cmp.Or(b.Last.Compare(a.Last), b.First.Compare(a.First)) })
 		if len(*list) > limit {
-			*list, result.More = (*list)[:limit], true
+			*list = (*list)[:limit]
+			result.More = true
 		}
 	}
 	return result, nil
@@ -145,8 +151,17 @@ func (s *Service) explainNoAccount(addr covey.Address, err error) error {
 
 func describeLogin(id covey.NodeID, host string, l *history.Logon) admin.Logon {
 	login := admin.Logon{
-		Protocol: l.Protocol, TLS: l.TLS, First: l.First, Last: l.Last, Times: l.Times, Node: id.String(), Host: host, Reason: l.Reason,
-		AppPassword: l.AppPassword, Delegate: l.Delegate, Mailbox: l.Mailbox,
+		Protocol:    l.Protocol,
+		TLS:         l.TLS,
+		First:       l.First,
+		Last:        l.Last,
+		Times:       l.Times,
+		Node:        id.String(),
+		Host:        host,
+		Reason:      l.Reason,
+		AppPassword: l.AppPassword,
+		Delegate:    l.Delegate,
+		Mailbox:     l.Mailbox,
 	}
 	if l.Remote.IsValid() {
 		login.Remote = l.Remote.String()

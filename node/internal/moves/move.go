@@ -13,7 +13,10 @@ import (
 // Mover returns a Mover for this node.
 func (s *Service) Mover() *move.Mover {
 	return move.New(move.Config{
-		Directory: s.cfg.Directory, Mail: transfer.NewClient(s.cfg.Transfer), Led: s.ledReaders, Logger: s.cfg.Logger,
+		Directory:     s.cfg.Directory,
+		Mail:          transfer.NewClient(s.cfg.Transfer),
+		Led:           s.ledReaders,
+		Logger:        s.cfg.Logger,
 		AwaitStandbys: s.cfg.Member.AwaitStandbys,
 	})
 }
@@ -37,16 +40,26 @@ func (s *Service) MoveUser(ctx context.Context, r admin.MoveRequest) (admin.Move
 	if a.ID == 0 {
 		return admin.Move{}, covey.Errorf(covey.NotFound, "account %s has been removed", r.Address)
 	}
-	if a, _, err = s.cfg.Directory.Locate(ctx, a.ID); err != nil {
+	a, _, err = s.cfg.Directory.Locate(ctx, a.ID)
+	if err != nil {
 		return admin.Move{}, err
 	}
 	m := admin.Move{Address: a.Address.String(), From: a.Shard, Shard: r.Shard}
 	defer s.moving.Delete(r.Address)
-	err = s.Mover().Move(ctx, move.Request{Account: a.ID, To: r.Shard, Rate: r.Rate, Progress: func(p move.Progress) {
-		m.Messages, m.TotalMessages, m.Bytes, m.TotalBytes = p.Messages, p.TotalMessages, p.Bytes, p.TotalBytes
-		m.Waiting, m.FrozenSeconds = p.Waiting, p.Frozen.Seconds()
-		s.moving.Store(r.Address, m)
-	}})
+	err = s.Mover().Move(ctx, move.Request{
+		Account: a.ID,
+		To:      r.Shard,
+		Rate:    r.Rate,
+		Progress: func(p move.Progress) {
+			m.Messages = p.Messages
+			m.TotalMessages = p.TotalMessages
+			m.Bytes = p.Bytes
+			m.TotalBytes = p.TotalBytes
+			m.Waiting = p.Waiting
+			m.FrozenSeconds = p.Frozen.Seconds()
+			s.moving.Store(r.Address, m)
+		},
+	})
 	return m, err
 }
 

@@ -19,10 +19,17 @@ import (
 
 func (s *Service) rebalancer() *rebalance.Service {
 	return rebalance.New(rebalance.Config{
-		Directory: s.cfg.Directory, Survey: s.surveyAccounts, Logger: s.cfg.Logger,
-		Leads: s.cfg.LeadsDirectory,
+		Directory: s.cfg.Directory,
+		Survey:    s.surveyAccounts,
+		Logger:    s.cfg.Logger,
+		Leads:     s.cfg.LeadsDirectory,
 		Move: func(ctx context.Context, m rebalance.Move, rate int64, copied func(int64)) error {
-			return s.Mover().Move(ctx, move.Request{Account: m.ID, To: m.To, Rate: rate, Progress: func(p move.Progress) { copied(p.Bytes) }})
+			return s.Mover().Move(ctx, move.Request{
+				Account:  m.ID,
+				To:       m.To,
+				Rate:     rate,
+				Progress: func(p move.Progress) { copied(p.Bytes) },
+			})
 		},
 	})
 }
@@ -55,7 +62,8 @@ func (s *Service) checkRebalance(ctx context.Context) error {
 		return err
 	}
 	if s.cfg.Directory.Level() < directory.LevelGrow {
-		return covey.Errorf(covey.Unavailable, "accounts cannot be moved while some nodes run an older version of Covey; upgrade them first")
+		return covey.Errorf(covey.Unavailable,
+			"accounts cannot be moved while some nodes run an older version of Covey; upgrade them first")
 	}
 	if lost := s.cfg.Directory.LostShards(); len(lost) > 0 {
 		return covey.Errorf(covey.Unavailable, "no replica of %s survived: see covey status", cluster.ShardList(lost))
@@ -70,21 +78,34 @@ func (s *Service) PlanRebalance(ctx context.Context, _ admin.Empty) (admin.Plann
 		return admin.PlannedMoves{}, err
 	}
 	moves := rebalance.Plan(survey)
-	plan := admin.PlannedMoves{Planned: int64(len(moves)), Moves: []admin.PlannedMove{}, Partial: survey.Sampled() && len(moves) > 0}
+	plan := admin.PlannedMoves{
+		Planned: int64(len(moves)),
+		Moves:   []admin.PlannedMove{},
+		Partial: survey.Sampled() && len(moves) > 0,
+	}
 	for _, m := range moves {
 		plan.PlannedBytes += m.Bytes
 		if len(plan.Moves) == admin.MaxListedMoves {
 			continue
 		}
 		if a, err := s.cfg.Directory.ByID(ctx, m.ID); err == nil { // it may just have been removed
-			plan.Moves = append(plan.Moves, admin.PlannedMove{Address: a.Address.String(), From: m.Shard, To: m.To, Bytes: m.Bytes})
+			plan.Moves = append(plan.Moves, admin.PlannedMove{
+				Address: a.Address.String(),
+				From:    m.Shard,
+				To:      m.To,
+				Bytes:   m.Bytes,
+			})
 		}
 	}
 	describe := func(l rebalance.Load) admin.ShardLoad {
 		return admin.ShardLoad{Accounts: l.Accounts, Bytes: l.Bytes, Traffic: int64(math.Round(l.Traffic))}
 	}
 	for i, after := range survey.After(moves) {
-		plan.Shards = append(plan.Shards, admin.ShardChange{ID: covey.ShardID(i + 1), Before: describe(survey.Loads[i]), After: describe(after)})
+		plan.Shards = append(plan.Shards, admin.ShardChange{
+			ID:     covey.ShardID(i + 1),
+			Before: describe(survey.Loads[i]),
+			After:  describe(after),
+		})
 	}
 	return plan, nil
 }
@@ -111,7 +132,11 @@ func (s *Service) surveyAccounts(ctx context.Context, pinned func(covey.AccountI
 		}
 		for i, a := range accounts {
 			survey.Add(rebalance.Account{
-				ID: a.ID, Shard: a.Shard, Bytes: loads[i].bytes, Traffic: loads[i].perDay(time.Since(a.Created)), Pinned: a.Migrating || pinned(a.ID),
+				ID:      a.ID,
+				Shard:   a.Shard,
+				Bytes:   loads[i].bytes,
+				Traffic: loads[i].perDay(time.Since(a.Created)),
+				Pinned:  a.Migrating || pinned(a.ID),
 			})
 		}
 		page.After = accounts[len(accounts)-1].Address
@@ -182,7 +207,8 @@ func (s *Service) serveLoads(_ context.Context, _ covey.NodeID, req []byte) (rep
 		r.Fail("number of accounts")
 	}
 	for range count {
-		shard, account := covey.ShardID(r.Uint()), covey.AccountID(r.Uint())
+		shard := covey.ShardID(r.Uint())
+		account := covey.AccountID(r.Uint())
 		if r.Err() != nil {
 			break
 		}

@@ -70,7 +70,11 @@ func MatchesAddress(pattern, address, ascii string) bool {
 }
 
 // roleNames is indexed by directory.Role.
-var roleNames = []admin.Role{directory.Operator: admin.Operator, directory.DomainAdmin: admin.DomainAdmin, directory.ReadOnly: admin.ReadOnly}
+var roleNames = []admin.Role{
+	directory.Operator:    admin.Operator,
+	directory.DomainAdmin: admin.DomainAdmin,
+	directory.ReadOnly:    admin.ReadOnly,
+}
 
 // DomainOf returns the domain of an address. It returns a name without an @ unchanged.
 func DomainOf(name string) string { return name[strings.LastIndexByte(name, '@')+1:] }
@@ -107,7 +111,8 @@ func Role(r directory.Role) admin.Role { return roleNames[r] }
 func ParseRole(name admin.Role) (directory.Role, error) {
 	i := slices.Index(roleNames, name)
 	if i <= 0 {
-		return directory.NoRole, covey.Errorf(covey.Invalid, "unknown role %.64q: expected %s, %s or %s", name, admin.Operator, admin.DomainAdmin, admin.ReadOnly)
+		return directory.NoRole, covey.Errorf(covey.Invalid,
+			"unknown role %.64q: expected %s, %s or %s", name, admin.Operator, admin.DomainAdmin, admin.ReadOnly)
 	}
 	return directory.Role(i), nil
 }

@@ -23,7 +23,8 @@ func DirectoryPage(dir *directory.Service, p admin.Page) (directory.Page, error)
 		page.Limit = min(p.Limit, PageSize)
 	}
 	if p.After != "" {
-		if page.After.Local, page.After.Domain = SplitListed(p.After); page.After.Domain == "" {
+		page.After.Local, page.After.Domain = SplitListed(p.After)
+		if page.After.Domain == "" {
 			return page, covey.Errorf(covey.Invalid, "invalid page cursor %q: expected an address", p.After)
 		}
 	}
@@ -45,7 +46,8 @@ func SplitListed(s string) (local, domain string) {
 		case '"':
 			return b.String(), strings.TrimPrefix(rest[i+1:], "@")
 		case '\\':
-			if i++; i == len(rest) {
+			i++
+			if i == len(rest) {
 				return b.String(), ""
 			}
 		}

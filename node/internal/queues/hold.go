@@ -46,7 +46,8 @@ func (s *Service) explainHold(desc *admin.Outgoing, m *storage.OutgoingMessage) 
 	}
 	for i := range desc.Recipients {
 		if r := &desc.Recipients[i]; r.State == "waiting" && !s.cfg.Directory.Local(r.Domain) {
-			r.State, r.Next = "held", nil
+			r.State = "held"
+			r.Next = nil
 		}
 	}
 }

@@ -35,7 +35,9 @@ func (s *Service) LocalQueue(ctx context.Context, r admin.QueueRequest) (admin.Q
 	result := admin.QueueAnswer{Deliveries: []admin.Queued{}, Silent: []covey.ShardID{}}
 	reported := make(map[covey.ShardID]bool)
 	for _, report := range append([]queueReport{s.localQueues(r.Limit)}, s.fetchQueues(ctx, r.Limit)...) {
-		result.Deliveries = append(result.Deliveries, slices.DeleteFunc(report.Deliveries, func(q admin.Queued) bool { return reported[q.Shard] })...)
+		result.Deliveries = append(result.Deliveries, slices.DeleteFunc(report.Deliveries, func(q admin.Queued) bool {
+			return reported[q.Shard]
+		})...)
 		for _, t := range report.Totals {
 			if !reported[t.Shard] { // two nodes may report a shard while leadership moves
 				result.Total += t.Deliveries
@@ -93,7 +95,8 @@ func (s *Service) localQueues(limit int) (report queueReport) {
 	report.Deliveries = Oldest(report.Deliveries, limit)
 	size := 0
 	for i := range report.Deliveries {
-		if size += queuedSize(&report.Deliveries[i]); size > maxQueueBytes {
+		size += queuedSize(&report.Deliveries[i])
+		if size > maxQueueBytes {
 			report.Deliveries = report.Deliveries[:i]
 			break
 		}
@@ -112,14 +115,21 @@ func queuedSize(q *admin.Queued) int {
 
 func describeQueued(id covey.ShardID, w *delivery.Waiting) admin.Queued {
 	q := admin.Queued{
-		Shard: id, Delivery: w.ID.String(), Sender: w.Sender, Since: w.Time, Left: len(w.Rest), Recipients: []admin.QueuedRecipient{}, Tries: w.Tries,
+		Shard:      id,
+		Delivery:   w.ID.String(),
+		Sender:     w.Sender,
+		Since:      w.Time,
+		Left:       len(w.Rest),
+		Recipients: []admin.QueuedRecipient{},
+		Tries:      w.Tries,
 	}
 	for _, r := range w.Rest[:min(len(w.Rest), maxRecipientsShown)] {
 		q.Recipients = append(q.Recipients, admin.QueuedRecipient{Address: r.Address, Shard: r.Shard})
 	}
 	if w.Err != nil {
 		text := w.Err.Error()
-		q.Error, q.Next = text[:min(len(text), maxErrorText)], &w.Next
+		q.Error = text[:min(len(text), maxErrorText)]
+		q.Next = &w.Next
 	}
 	return q
 }

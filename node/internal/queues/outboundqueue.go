@@ -131,7 +131,9 @@ func (w *queueWalk) fill(ctx context.Context) error {
 			defer func() { <-slots }()
 			for len(c.messages) == 0 && !c.done {
 				page, err := w.page(ctx, c.req)
-				c.messages, c.req.After, c.err = page.Messages, page.Next, err
+				c.messages = page.Messages
+				c.req.After = page.Next
+				c.err = err
 				c.done = err != nil || page.Next == 0
 			}
 		})
@@ -188,7 +190,8 @@ func (w *queueWalk) each(ctx context.Context, limit int, fn func(*admin.Outgoing
 func (w *queueWalk) failed() (shards []covey.ShardID, err error) {
 	for _, c := range w.cursors {
 		if c.err != nil {
-			shards, err = append(shards, c.req.Shard), c.err
+			shards = append(shards, c.req.Shard)
+			err = c.err
 		}
 	}
 	return shards, err

@@ -75,7 +75,8 @@ func (s *Service) localOutgoingPage(ctx context.Context, r admin.OutgoingRequest
 		found = s.dropPreviousOwners(found)
 	}
 	if r.Change != "" {
-		if found, err = s.changeOutgoing(ctx, &r, found); err != nil {
+		found, err = s.changeOutgoing(ctx, &r, found)
+		if err != nil {
 			return page, err
 		}
 	}

@@ -30,7 +30,9 @@ func (s *Service) dropByAuthor(r *admin.OutgoingRequest, list []storage.Outgoing
 	former := s.cfg.Directory.FormerHolds()
 	for i := range list {
 		m := &list[i]
-		m.Recipients = slices.DeleteFunc(m.Recipients, func(rcpt storage.OutgoingRecipient) bool { return !s.selectsByAuthor(r, m, &rcpt, former) })
+		m.Recipients = slices.DeleteFunc(m.Recipients, func(rcpt storage.OutgoingRecipient) bool {
+			return !s.selectsByAuthor(r, m, &rcpt, former)
+		})
 	}
 	return slices.DeleteFunc(list, func(m storage.OutgoingMessage) bool { return len(m.Recipients) == 0 })
 }
@@ -75,8 +77,11 @@ func changeReason(r *admin.OutgoingRequest, m *storage.OutgoingMessage) string {
 func (s *Service) explainAuthorHold(desc *admin.Outgoing, m *storage.OutgoingMessage) {
 	for i := range desc.Recipients {
 		h := s.cfg.Directory.SendHold(outbound.Author(m, &m.Recipients[i], s.cfg.Directory.Local))
-		if r := &desc.Recipients[i]; h.Active() && r.State == "waiting" {
-			r.State, r.Next, r.Reply = "held", nil, fixedtext.AccountHeld
+		r := &desc.Recipients[i]
+		if h.Active() && r.State == "waiting" {
+			r.State = "held"
+			r.Next = nil
+			r.Reply = fixedtext.AccountHeld
 		}
 		if expires := outbound.Expiry(m, h.Released); expires.After(desc.Expires) {
 			desc.Expires = expires

@@ -18,8 +18,11 @@ const removedText = "the administrator of this server removed the message before
 
 // changes maps the changes in a request to those of the storage layer.
 var changes = map[admin.OutgoingChange]storage.OutgoingChange{
-	admin.RetryOutgoing: storage.Retry, admin.HoldOutgoing: storage.Hold, admin.ReleaseOutgoing: storage.Release,
-	admin.BounceOutgoing: storage.GiveUp, admin.DropOutgoing: storage.Remove,
+	admin.RetryOutgoing:   storage.Retry,
+	admin.HoldOutgoing:    storage.Hold,
+	admin.ReleaseOutgoing: storage.Release,
+	admin.BounceOutgoing:  storage.GiveUp,
+	admin.DropOutgoing:    storage.Remove,
 }
 
 // changeOutgoing applies r.Change to the messages. It returns the messages that changed, each with
@@ -28,11 +31,14 @@ func (s *Service) changeOutgoing(ctx context.Context, r *admin.OutgoingRequest, 
 	var released []storage.Selection
 	if r.Change == admin.RetryOutgoing {
 		for i := range list { // held recipients are not retried, so do not report them
-			list[i].Recipients = slices.DeleteFunc(list[i].Recipients, func(rcpt storage.OutgoingRecipient) bool { return rcpt.Held })
+			list[i].Recipients = slices.DeleteFunc(list[i].Recipients, func(rcpt storage.OutgoingRecipient) bool {
+				return rcpt.Held
+			})
 		}
 		s.cfg.Reopen(ctx, domainsOf(list))
 		var err error
-		if released, err = s.cfg.ReleaseStalled(ctx, r.Shard, list); err != nil {
+		released, err = s.cfg.ReleaseStalled(ctx, r.Shard, list)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -91,7 +97,12 @@ func (s *Service) changeOne(ctx context.Context, r *admin.OutgoingRequest, m *st
 	if r.Change == admin.WithdrawOutgoing {
 		return s.withdraw(ctx, r.Shard, m)
 	}
-	cmd := storage.ChangeOutgoing{Selection: storage.Selection{Message: m.Number}, Change: changes[r.Change], Time: time.Now(), Reason: changeReason(r, m)}
+	cmd := storage.ChangeOutgoing{
+		Selection: storage.Selection{Message: m.Number},
+		Change:    changes[r.Change],
+		Time:      time.Now(),
+		Reason:    changeReason(r, m),
+	}
 	if r.Change == admin.BounceOutgoing {
 		cmd.Reason = removedText
 	}
@@ -109,7 +120,9 @@ func (s *Service) changeOne(ctx context.Context, r *admin.OutgoingRequest, m *st
 		return err
 	}
 	m.Recipients = slices.DeleteFunc(m.Recipients, func(rcpt storage.OutgoingRecipient) bool {
-		return !slices.ContainsFunc(res.Outgoing, func(c storage.Selection) bool { return slices.Contains(c.Recipients, rcpt.Number) })
+		return !slices.ContainsFunc(res.Outgoing, func(c storage.Selection) bool {
+			return slices.Contains(c.Recipients, rcpt.Number)
+		})
 	})
 	if n := len(m.Recipients); n > 0 {
 		s.logChange(r, m, n)
@@ -128,7 +141,8 @@ func (s *Service) withdraw(ctx context.Context, id covey.ShardID, m *storage.Out
 		}
 		return err
 	}
-	s.cfg.Logger.Info(fixedtext.Operator, "delivery", m.ID.String(), "from", m.Sender, "rcpts", len(m.Recipients), "outcome", string(admin.WithdrawOutgoing))
+	s.cfg.Logger.Info(fixedtext.Operator,
+		"delivery", m.ID.String(), "from", m.Sender, "rcpts", len(m.Recipients), "outcome", string(admin.WithdrawOutgoing))
 	return nil
 }
 

@@ -27,7 +27,8 @@ func findOutgoing(ctx context.Context, from storage.OutgoingReader, r *admin.Out
 		for i := range list {
 			next = list[i].Number
 			scanned++
-			if list[i].Recipients = matchingRecipients(r, &list[i]); len(list[i].Recipients) == 0 {
+			list[i].Recipients = matchingRecipients(r, &list[i])
+			if len(list[i].Recipients) == 0 {
 				continue
 			}
 			found = append(found, list[i])

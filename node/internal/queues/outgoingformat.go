@@ -10,7 +10,12 @@ import (
 // describeOutgoing converts a queued message to an admin.Outgoing.
 func describeOutgoing(r *admin.OutgoingRequest, m *storage.OutgoingMessage) admin.Outgoing {
 	out := admin.Outgoing{
-		Shard: r.Shard, Delivery: m.ID.String(), Sender: m.Sender, Since: m.Time, Expires: m.Expires, Left: len(m.Recipients),
+		Shard:    r.Shard,
+		Delivery: m.ID.String(),
+		Sender:   m.Sender,
+		Since:    m.Time,
+		Expires:  m.Expires,
+		Left:     len(m.Recipients),
 	}
 	shown := m.Recipients
 	if !r.All {
@@ -18,7 +23,14 @@ func describeOutgoing(r *admin.OutgoingRequest, m *storage.OutgoingMessage) admi
 	}
 	out.Recipients = make([]admin.OutgoingRecipient, len(shown))
 	for i, rcpt := range shown {
-		to := admin.OutgoingRecipient{Address: rcpt.Address, Domain: rcpt.Domain, State: stateOf(&rcpt), Tries: int(rcpt.Tries), Node: naming.Node(rcpt.Node), Reply: rcpt.Reply}
+		to := admin.OutgoingRecipient{
+			Address: rcpt.Address,
+			Domain:  rcpt.Domain,
+			State:   stateOf(&rcpt),
+			Tries:   int(rcpt.Tries),
+			Node:    naming.Node(rcpt.Node),
+			Reply:   rcpt.Reply,
+		}
 		if rcpt.State == storage.Waiting && !rcpt.Held {
 			to.Next = &rcpt.Due
 		}

@@ -29,8 +29,10 @@ func (s *Service) UnderReplicated() string {
 	var short []covey.ShardID
 	fewest := replicas
 	for _, id := range slices.Sorted(maps.Keys(wanted)) {
-		if n := len(wanted[id]); id != covey.DirectoryShard && n > 1 && n < replicas {
-			short, fewest = append(short, id), min(fewest, n)
+		n := len(wanted[id])
+		if id != covey.DirectoryShard && n > 1 && n < replicas {
+			short = append(short, id)
+			fewest = min(fewest, n)
 		}
 	}
 	if len(short) == 0 {

@@ -45,10 +45,12 @@ func (s *Service) localShards() []admin.Shard {
 			}
 			sh.LiveData = live.Bytes
 			if waiting, oldest, err := st.QueueLength(); err == nil && waiting > 0 {
-				sh.Queued, sh.Oldest = waiting, &oldest
+				sh.Queued = waiting
+				sh.Oldest = &oldest
 			}
 			if messages, _, _, err := st.OutgoingLength(); err == nil && messages > 0 {
-				sh.Outgoing, sh.OldestOutgoing = messages, oldestDue(st, time.Now())
+				sh.Outgoing = messages
+				sh.OldestOutgoing = oldestDue(st, time.Now())
 				sh.NoPostmaster = domainsAwaitingPostmaster(st)
 			}
 		}
@@ -66,8 +68,14 @@ func (s *Service) ReplicasOf(g replica.Status) (list []admin.Replica) {
 		r.Standby = r.Learner && slices.Contains(standbys, id)
 		for _, f := range g.Followers {
 			if f.Node == id {
-				r.Lag, r.Silent, r.Copying = g.Committed-min(f.Match, g.Committed), !f.Active, f.Snapshot || f.Copy.Sent > 0
-				r.Copy = admin.CopyProgress{Sent: f.Copy.Sent, Size: f.Copy.Size, Remaining: int64(f.Copy.Remaining(time.Now()) / time.Second)}
+				r.Lag = g.Committed - min(f.Match, g.Committed)
+				r.Silent = !f.Active
+				r.Copying = f.Snapshot || f.Copy.Sent > 0
+				r.Copy = admin.CopyProgress{
+					Sent:      f.Copy.Sent,
+					Size:      f.Copy.Size,
+					Remaining: int64(f.Copy.Remaining(time.Now()) / time.Second),
+				}
 			}
 		}
 		if since, behind := s.cfg.Member.Behind(g.Group, id); behind {
@@ -103,7 +111,8 @@ func (s *Service) Merge(reports map[covey.NodeID][]admin.Shard) []admin.Shard {
 			leader, term := s.cfg.Table.Known(id)
 			sh = admin.Shard{ID: id, Leader: naming.Node(leader), Term: term}
 		}
-		if leader, err := covey.ParseNodeID(sh.Leader); err == nil && reports[leader] == nil && !s.cfg.Links.Connected(leader) && !s.cfg.Links.OthersReach(leader) {
+		leader, err := covey.ParseNodeID(sh.Leader)
+		if err == nil && reports[leader] == nil && !s.cfg.Links.Connected(leader) && !s.cfg.Links.OthersReach(leader) {
 			sh.Leader = "" // the leader is unreachable; its followers have not noticed yet, or cannot elect another
 		}
 		sh.Unverified = sh.Leader != "" && sh.Leader != naming.Node(from)
@@ -118,9 +127,11 @@ func (s *Service) Merge(reports map[covey.NodeID][]admin.Shard) []admin.Shard {
 // else this node's, or else any. It also returns the node that reported it, or 0.
 func bestView(views map[covey.NodeID]admin.Shard, self covey.NodeID) (best admin.Shard, from covey.NodeID) {
 	for node, sh := range views {
-		leads, bestLeads := sh.Leader == node.String(), from != 0 && best.Leader == from.String()
+		leads := sh.Leader == node.String()
+		bestLeads := from != 0 && best.Leader == from.String()
 		if from == 0 || leads && (!bestLeads || sh.Term > best.Term) || !bestLeads && node == self {
-			best, from = sh, node
+			best = sh
+			from = node
 		}
 	}
 	return best, from
@@ -128,7 +139,9 @@ func bestView(views map[covey.NodeID]admin.Shard, self covey.NodeID) (best admin
 
 // Fetch queries every other node for its replicas.
 func (s *Service) Fetch(ctx context.Context) map[covey.NodeID][]admin.Shard {
-	return peers.QueryOthers(ctx, s.cfg.Peers, func(ctx context.Context, m directory.Node) ([]admin.Shard, error) { return s.At(ctx, m.ID) })
+	return peers.QueryOthers(ctx, s.cfg.Peers, func(ctx context.Context, m directory.Node) ([]admin.Shard, error) {
+		return s.At(ctx, m.ID)
+	})
 }
 
 func (s *Service) serveShards(context.Context, covey.NodeID, []byte) ([]byte, error) {
@@ -157,7 +170,8 @@ func (s *Service) KnownReplicas() []admin.Shard {
 	}
 	for i := range shards {
 		sh := &shards[i]
-		if sh.ID = covey.ShardID(i); len(sh.Replicas) == 0 {
+		sh.ID = covey.ShardID(i)
+		if len(sh.Replicas) == 0 {
 			for _, id := range s.cfg.Directory.Voters(sh.ID) {
 				sh.Replicas = append(sh.Replicas, admin.Replica{Node: id.String()})
 			}
@@ -178,10 +192,13 @@ func addReplicaStates(sh *admin.Shard, views map[covey.NodeID]admin.Shard) {
 				sh.Replicas[i].Stopped = true
 			}
 		}
-		waiting, restoring = append(waiting, view.Waiting...), append(restoring, view.Restoring...)
+		waiting = append(waiting, view.Waiting...)
+		restoring = append(restoring, view.Restoring...)
 	}
 	slices.Sort(waiting)
-	sh.Stopped, sh.Waiting, sh.Restoring = strings.Join(stopped, "; "), slices.Compact(waiting), restoring
+	sh.Stopped = strings.Join(stopped, "; ")
+	sh.Waiting = slices.Compact(waiting)
+	sh.Restoring = restoring
 	if sh.Leader != "" {
 		sh.Waiting = nil
 	}

@@ -63,9 +63,11 @@ func (s *Service) Unexempt(ctx context.Context, r admin.JunkException) error {
 
 func (s *Service) mailingList(ctx context.Context, r admin.JunkException) (a *mailbox.Account, list junk.MailingList, err error) {
 	if r.Name == "" || r.ListID == "" {
-		return nil, list, covey.Errorf(covey.Invalid, "an exception for a mailing list needs both an account and a list ID, and one for a whole domain has neither")
+		return nil, list, covey.Errorf(covey.Invalid,
+			"an exception for a mailing list needs both an account and a list ID, and one for a whole domain has neither")
 	}
-	if list, err = junk.ParseMailingList(r.Domain, r.ListID); err != nil {
+	list, err = junk.ParseMailingList(r.Domain, r.ListID)
+	if err != nil {
 		return nil, list, err
 	}
 	if err := s.cfg.Junk.CheckExceptions(); err != nil {

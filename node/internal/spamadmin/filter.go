@@ -13,7 +13,13 @@ import (
 // SpamStatus updates this node's spam filter model and describes it.
 func (s *Service) SpamStatus(ctx context.Context) admin.SpamFilter {
 	st := s.cfg.Spam.Status(ctx)
-	f := admin.SpamFilter{Active: st.Active, Lessons: lessons(st.Lessons), Required: spam.MinLessons, Built: st.Built, Accounts: []admin.SpamTeacher{}}
+	f := admin.SpamFilter{
+		Active:   st.Active,
+		Lessons:  lessons(st.Lessons),
+		Required: spam.MinLessons,
+		Built:    st.Built,
+		Accounts: []admin.SpamTeacher{},
+	}
 	if st.Err != nil {
 		f.Error = st.Err.Error()
 	}
@@ -25,7 +31,13 @@ func (s *Service) SpamStatus(ctx context.Context) admin.SpamFilter {
 		if a, err := s.cfg.Directory.ByID(ctx, t.Account); err == nil {
 			address = a.Address.String()
 		}
-		f.Accounts = append(f.Accounts, admin.SpamTeacher{ID: t.Account, Address: address, Stored: lessons(t.Stored), Used: lessons(t.Used), Disputed: t.Disputed})
+		f.Accounts = append(f.Accounts, admin.SpamTeacher{
+			ID:       t.Account,
+			Address:  address,
+			Stored:   lessons(t.Stored),
+			Used:     lessons(t.Used),
+			Disputed: t.Disputed,
+		})
 	}
 	return f
 }
@@ -33,7 +45,8 @@ func (s *Service) SpamStatus(ctx context.Context) admin.SpamFilter {
 // filterAdvice says how a filter that is off can get the lessons that it lacks.
 func (s *Service) filterAdvice(st spam.Status) string {
 	const train = "run `covey spam train --all`"
-	switch automatic, _ := s.cfg.Directory.SpamAutolearn(); {
+	automatic, _ := s.cfg.Directory.SpamAutolearn()
+	switch {
 	case s.cfg.Directory.Level() < directory.LevelProtection:
 		return "finish the upgrade, and " + train
 	case st.Lessons[spam.Spam] < spam.MinLessons:

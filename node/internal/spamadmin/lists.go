@@ -74,11 +74,13 @@ func (s *Service) checkListed(ctx context.Context, r admin.JunkListRequest) erro
 		if err != nil {
 			return err
 		}
-		switch i := slices.IndexFunc(entries, func(e admin.JunkEntry) bool { return e.Sender == sender }); {
+		i := slices.IndexFunc(entries, func(e admin.JunkEntry) bool { return e.Sender == sender })
+		switch {
 		case i < 0:
 			return covey.Errorf(covey.NotFound, "%s is not listed; see `covey junk list`, with --user for an account's lists", sender)
 		case entries[i].Owner != "operator":
-			return covey.Errorf(covey.Denied, "%s is on the user's own list; the user can remove it in webmail, under Settings > Spam", sender)
+			return covey.Errorf(covey.Denied,
+				"%s is on the user's own list; the user can remove it in webmail, under Settings > Spam", sender)
 		}
 	}
 	return nil
@@ -95,5 +97,10 @@ func (s *Service) JunkFiling(ctx context.Context, r admin.JunkFilingRequest) (ad
 	}
 	settings, err := s.cfg.Junk.Settings(ctx, a)
 	cluster := s.cfg.Directory.JunkSettings().Filing
-	return admin.JunkFilingStatus{Filed: cluster && settings.Files(), Filing: string(settings.Filing()), Cluster: cluster, POP3Only: settings.POP3Only()}, err
+	return admin.JunkFilingStatus{
+		Filed:    cluster && settings.Files(),
+		Filing:   string(settings.Filing()),
+		Cluster:  cluster,
+		POP3Only: settings.POP3Only(),
+	}, err
 }

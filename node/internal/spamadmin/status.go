@@ -16,7 +16,11 @@ func (s *Service) AddStatus(_ context.Context, status *admin.Status) {
 // junkStatus describes the spam settings. That they are off is not a problem with the cluster.
 func (s *Service) junkStatus() *admin.JunkStatus {
 	j := s.cfg.Directory.JunkSettings()
-	status := &admin.JunkStatus{Filing: j.Filing, Expiry: !j.ExpirySince.IsZero(), SignalsUndecided: s.cfg.Directory.SpamSignalsUndecided()}
+	status := &admin.JunkStatus{
+		Filing:           j.Filing,
+		Expiry:           !j.ExpirySince.IsZero(),
+		SignalsUndecided: s.cfg.Directory.SpamSignalsUndecided(),
+	}
 	if !j.Undecided {
 		return status
 	}

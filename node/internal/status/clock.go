@@ -80,17 +80,20 @@ func (s *Service) compareClocks(ctx context.Context) {
 // clockNotes returns the warnings, given how far each other node's clock is ahead of this one's.
 func clockNotes(ahead map[covey.NodeID]time.Duration) (notes []string) {
 	for _, node := range slices.Sorted(maps.Keys(ahead)) {
-		skew, direction := ahead[node].Round(time.Second), "ahead of"
+		skew := ahead[node].Round(time.Second)
+		direction := "ahead of"
 		if skew.Abs() < maxClockSkew {
 			continue
 		}
 		if skew < 0 {
 			direction = "behind"
 		}
-		notes = append(notes, fmt.Sprintf("the clock of node %s is %v %s this node's: synchronize both with NTP", node, skew.Abs(), direction))
+		notes = append(notes, fmt.Sprintf("the clock of node %s is %v %s this node's: synchronize both with NTP",
+			node, skew.Abs(), direction))
 	}
 	if len(notes) > 1 && len(notes) == len(ahead) {
-		return []string{fmt.Sprintf("the clock of this node differs from all others by %v: synchronize it with NTP", ahead[slices.Min(slices.Collect(maps.Keys(ahead)))].Round(time.Second).Abs())}
+		return []string{fmt.Sprintf("the clock of this node differs from all others by %v: synchronize it with NTP",
+			ahead[slices.Min(slices.Collect(maps.Keys(ahead)))].Round(time.Second).Abs())}
 	}
 	return notes
 }

@@ -41,7 +41,9 @@ func addDiskWarnings(status *admin.Status) {
 			continue
 		}
 		f := admin.Finding{
-			Check: "disk", Status: admin.FindingWarning, Fix: "enlarge the file system, or free space on it",
+			Check:  "disk",
+			Status: admin.FindingWarning,
+			Fix:    "enlarge the file system, or free space on it",
 			Message: fmt.Sprintf("the disk of node %s will be %s if it keeps filling at %s per day",
 				cmp.Or(p.Hostname, p.Node), u.Forecast(), bytesize.Format(u.Growth)),
 		}

@@ -34,13 +34,25 @@ func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, repor
 	loading.Wait()
 	peers := []admin.Peer{}
 	for _, m := range s.cfg.Directory.Nodes() {
-		p := admin.Peer{Node: m.ID.String(), Hostname: names[m.ID], Address: m.Peer, Zone: m.Zone, Version: m.Version, Role: m.State.String(), State: "unknown", Since: s.cfg.Started}
+		p := admin.Peer{
+			Node:     m.ID.String(),
+			Hostname: names[m.ID],
+			Address:  m.Peer,
+			Zone:     m.Zone,
+			Version:  m.Version,
+			Role:     m.State.String(),
+			State:    "unknown",
+			Since:    s.cfg.Started,
+		}
 		if m.State == directory.Active && s.cfg.Directory.Standbys().Has(m.ID) {
 			p.Role = "standby"
 		}
 		if m.ID == s.cfg.Self {
 			load := s.cfg.Load()
-			p.State, p.Since, p.DiskFree, p.LogBytes = membership.Alive.String(), s.cfg.Started, int64(load.DiskFree), int64(load.DiskUsed)
+			p.State = membership.Alive.String()
+			p.Since = s.cfg.Started
+			p.DiskFree = int64(load.DiskFree)
+			p.LogBytes = int64(load.DiskUsed)
 			p.Connections = int64(load.Connections)
 			_, p.DiskFull = s.cfg.Full()
 			if s.cfg.Links.Removed() {
@@ -50,17 +62,23 @@ func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, repor
 			if load, ok := loads[m.ID]; ok {
 				g.Load = load
 			}
-			p.State, p.Since, p.DiskFree, p.LogBytes = g.State.String(), g.Since, int64(g.Load.DiskFree), int64(g.Load.DiskUsed)
-			p.Connections, p.DiskFull = int64(g.Load.Connections), s.cfg.Links.DiskFull(m.ID)
+			p.State = g.State.String()
+			p.Since = g.Since
+			p.DiskFree = int64(g.Load.DiskFree)
+			p.LogBytes = int64(g.Load.DiskUsed)
+			p.Connections = int64(g.Load.Connections)
+			p.DiskFull = s.cfg.Links.DiskFull(m.ID)
 		}
 		if since, refused := s.cfg.Links.Refused(m.ID); refused {
-			p.State, p.Since = "refused", since
+			p.State = "refused"
+			p.Since = since
 		}
 		p.Disk = usages[m.ID]
 		p.NotReady = health[m.ID].Reason
 		p.Unresponsive = p.State == membership.Alive.String() && reports[m.ID] == nil
 		if m.State == directory.Draining {
-			p.Move, p.Removing = new(s.cfg.Topology.ProgressIn(m.ID, shards)), s.cfg.Topology.Removing(m.ID)
+			p.Move = new(s.cfg.Topology.ProgressIn(m.ID, shards))
+			p.Removing = s.cfg.Topology.Removing(m.ID)
 		}
 		for _, sh := range shards {
 			if sh.Leader == p.Node {

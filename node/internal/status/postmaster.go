@@ -16,7 +16,8 @@ func addPostmasterWarning(status *admin.Status) {
 		domains = append(domains, sh.NoPostmaster...)
 	}
 	slices.Sort(domains)
-	if domains = slices.Compact(domains); len(domains) == 0 {
+	domains = slices.Compact(domains)
+	if len(domains) == 0 {
 		return
 	}
 	names := strings.Join(domains[:min(len(domains), shown)], ", ")
@@ -24,8 +25,10 @@ func addPostmasterWarning(status *admin.Status) {
 		names += fmt.Sprintf(" and %d more", len(domains)-shown)
 	}
 	f := admin.Finding{
-		Check: "queue", Status: admin.FindingWarning, Message: "mail stays queued because there is no mailbox for the postmaster of " + names,
-		Fix: "add an account to the domain, or make a local account a target of the alias postmaster@" + domains[0],
+		Check:   "queue",
+		Status:  admin.FindingWarning,
+		Message: "mail stays queued because there is no mailbox for the postmaster of " + names,
+		Fix:     "add an account to the domain, or make a local account a target of the alias postmaster@" + domains[0],
 	}
 	addProblem(status, f)
 }

@@ -13,7 +13,9 @@ import (
 // addRecoveryStatus reports lost shards, renewals in progress, and shards without a quorum.
 func (s *Service) addRecoveryStatus(status *admin.Status) {
 	dir := s.cfg.Directory
-	status.Recovered, status.Renewing, status.LostShards = dir.Recovered(), dir.RenewingShards(), dir.LostShards()
+	status.Recovered = dir.Recovered()
+	status.Renewing = dir.RenewingShards()
+	status.LostShards = dir.LostShards()
 	if len(status.LostShards) > 0 {
 		status.Problems = append(status.Problems, fmt.Sprintf("no replica of %s survived, so the accounts there get temporary errors: "+
 			"restore the mail with covey restore --lost-shards, or continue without it with covey cluster give-up", cluster.ShardList(status.LostShards)))

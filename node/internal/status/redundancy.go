@@ -10,7 +10,8 @@ import (
 
 // redundancy returns nil until this node knows the mailbox shards.
 func (s *Service) redundancy(shards []admin.Shard, pair pairView) *admin.Redundancy {
-	up, writable := map[string]bool{}, map[string]bool{}
+	up := map[string]bool{}
+	writable := map[string]bool{}
 	for _, n := range s.cfg.View.WithoutStandbys() {
 		up[n.ID.String()] = s.cfg.Links.Connected(n.ID)
 		writable[n.ID.String()] = s.cfg.Links.Connected(n.ID) && !s.cfg.Links.DiskFull(n.ID)
@@ -35,15 +36,18 @@ func countCopies(shards []admin.Shard, up map[string]bool, replicas int) *admin.
 				continue
 			}
 			current := !p.Silent && !p.Copying && !p.Stopped && p.Behind == nil && !slices.Contains(sh.Differ, p.Node) && !slices.Contains(sh.Restoring, p.Node)
-			if voters++; current && up[p.Node] {
+			voters++
+			if current && up[p.Node] {
 				copies++
 			}
 		}
 		// The directory holds no mail, but no mail is available for long without its quorum.
-		if r.Failures = min(r.Failures, max(0, copies-(voters/2+1))); sh.ID == covey.DirectoryShard {
+		r.Failures = min(r.Failures, max(0, copies-(voters/2+1)))
+		if sh.ID == covey.DirectoryShard {
 			continue
 		}
-		if r.Copies = min(r.Copies, copies); copies < replicas && len(up) > 1 {
+		r.Copies = min(r.Copies, copies)
+		if copies < replicas && len(up) > 1 {
 			r.Short = append(r.Short, sh.ID)
 		}
 	}
@@ -55,7 +59,9 @@ func countCopies(shards []admin.Shard, up map[string]bool, replicas int) *admin.
 
 // countPairCopies corrects the redundancy of a pair, whose second copy is not a voter.
 func countPairCopies(r *admin.Redundancy, shards []admin.Shard, pair pairView, standbyUp bool) {
-	r.Pair, r.Failures, r.Short = true, 0, nil
+	r.Pair = true
+	r.Failures = 0
+	r.Short = nil
 	sb := describeStandby(pair.Standby, shards, pair)
 	// The report leaves out the shards that the main node does not lead yet. During a conversion, it lacks them.
 	switching := pair.Switching && pair.report.InSync && sb.Incomplete == 0 && describeStandby(pair.Main, shards, pair).Incomplete == 0

@@ -12,7 +12,9 @@ import (
 // explainShort describes the shards that have too few copies.
 func (s *Service) explainShort(r *admin.Redundancy) admin.Finding {
 	f := admin.Finding{
-		Check: "replicas", Code: admin.CodeCopiesMissing, Status: admin.FindingWarning,
+		Check:   "replicas",
+		Code:    admin.CodeCopiesMissing,
+		Status:  admin.FindingWarning,
 		Message: fmt.Sprintf("%s: only %d of %d replicas", cluster.ShardList(r.Short), r.Copies, r.Replicas),
 		Fix:     "wait until the replicas have caught up; if a node is down, start or replace it",
 	}
@@ -24,15 +26,19 @@ func (s *Service) explainShort(r *admin.Redundancy) admin.Finding {
 	case r.Failures == 0:
 		f.Message += ", so no further node may fail"
 	}
-	active := slices.DeleteFunc(s.cfg.View.WithoutStandbys(), func(n directory.Node) bool { return n.State == directory.Draining })
+	active := slices.DeleteFunc(s.cfg.View.WithoutStandbys(), func(n directory.Node) bool {
+		return n.State == directory.Draining
+	})
 	if len(active) < r.Replicas {
 		f.Code = admin.CodeTooFewNodes
-		f.Fix = fmt.Sprintf("add nodes until there are %d, or accept fewer copies with `covey cluster set --replicas %d`", r.Replicas, max(1, (len(active)-1)|1))
+		f.Fix = fmt.Sprintf("add nodes until there are %d, or accept fewer copies with `covey cluster set --replicas %d`",
+			r.Replicas, max(1, (len(active)-1)|1))
 	}
 	if s.cfg.View.UnderReplicated() != "" { // the cluster has lost replicas, as opposed to never having had them
 		f.Status = admin.FindingProblem
 	} else if len(active) == 2 && r.Copies == 1 && len(s.cfg.View.WithoutStandbys()) == 2 {
-		f.Message, f.Fix = "mail has one copy, because the two nodes are not a pair: losing either node loses its share of the mail", s.pairAdvice()
+		f.Message = "mail has one copy, because the two nodes are not a pair: losing either node loses its share of the mail"
+		f.Fix = s.pairAdvice()
 	}
 	return f
 }

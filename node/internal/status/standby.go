@@ -58,7 +58,8 @@ func describeStandby(id covey.NodeID, shards []admin.Shard, pair pairView) *admi
 			continue
 		}
 		r := sh.Replicas[i]
-		sb.Lag, sb.Silent = sb.Lag+r.Lag, sb.Silent || r.Silent
+		sb.Lag = sb.Lag + r.Lag
+		sb.Silent = sb.Silent || r.Silent
 		if r.Copying || r.Stopped || slices.Contains(sh.Differ, r.Node) || neverReplicated(sh, r) {
 			sb.Incomplete++
 		}
@@ -72,7 +73,8 @@ func describeStandby(id covey.NodeID, shards []admin.Shard, pair pairView) *admi
 		sb.State = admin.StandbyBehind
 	}
 	if sb.State == admin.StandbyInSync { // entries in flight have not been acknowledged
-		sb.Lag, sb.BehindSince = 0, time.Time{}
+		sb.Lag = 0
+		sb.BehindSince = time.Time{}
 	}
 	return sb
 }
@@ -103,7 +105,9 @@ func (v pairView) describe(sb *admin.Standby) {
 	case v.report.InSync && sb.Incomplete > 0: // a replica has stopped, or differs
 		sb.State = admin.StandbyBehind
 	default:
-		sb.State, sb.Alone, sb.BehindSince = reported, v.report.Alone, v.report.Since
+		sb.State = reported
+		sb.Alone = v.report.Alone
+		sb.BehindSince = v.report.Since
 	}
 }
 
@@ -112,7 +116,8 @@ func (s *Service) addStandbyStatus(status *admin.Status, pair pairView) {
 	roles := s.cfg.Directory.Standbys()
 	main := pair.Main.String()
 	for i, p := range status.Peers {
-		if status.Peers[i].Main = p.Node == main; p.Node == main {
+		status.Peers[i].Main = p.Node == main
+		if p.Node == main {
 			main = cmp.Or(p.Hostname, p.Node)
 		}
 	}
@@ -122,7 +127,8 @@ func (s *Service) addStandbyStatus(status *admin.Status, pair pairView) {
 			continue
 		}
 		status.Peers[i].Standby = describeStandby(id, status.Shards, pair)
-		if sb := status.Peers[i].Standby; p.State == "refused" && sb.State == admin.StandbyInSync {
+		sb := status.Peers[i].Standby
+		if p.State == "refused" && sb.State == admin.StandbyInSync {
 			sb.State = admin.StandbyBehind // it no longer has what it confirmed
 		}
 		if s.inConflict(id) || s.inConflict(pair.Main) {
@@ -139,19 +145,28 @@ func (s *Service) addStandbyStatus(status *admin.Status, pair pairView) {
 
 // explainStandby returns the finding about a standby that needs attention. main names the main node.
 func explainStandby(p admin.Peer, main string, now time.Time) (f admin.Finding, found bool) {
-	sb, name := p.Standby, cmp.Or(p.Hostname, p.Node)
-	f = admin.Finding{Check: "replicas", Code: admin.CodeStandbyBehind, Status: admin.FindingWarning, Message: "standby " + name + " is " + sb.Summary(now)}
+	sb := p.Standby
+	name := cmp.Or(p.Hostname, p.Node)
+	f = admin.Finding{
+		Check:   "replicas",
+		Code:    admin.CodeStandbyBehind,
+		Status:  admin.FindingWarning,
+		Message: "standby " + name + " is " + sb.Summary(now),
+	}
 	switch {
 	case !sb.NeedsAttention():
 		return f, false
 	case sb.State == admin.StandbySwitching && (p.State != "alive" || p.Unresponsive):
-		f.Code, f.Status = admin.CodeSwitching, admin.FindingProblem
+		f.Code = admin.CodeSwitching
+		f.Status = admin.FindingProblem
 		f.Message = "a switch is waiting for " + name + ", which does not respond"
 		f.Fix = "start it, or if it is lost, switch it off and run `covey cluster takeover` on " + main
 	case sb.State == admin.StandbySwitching:
-		f.Code, f.Fix = admin.CodeSwitching, "keep both nodes running until it has finished"
+		f.Code = admin.CodeSwitching
+		f.Fix = "keep both nodes running until it has finished"
 	case sb.State == admin.StandbyUnknown && !sb.Permanent:
-		f.Code, f.Status = admin.CodeMainDown, admin.FindingProblem
+		f.Code = admin.CodeMainDown
+		f.Status = admin.FindingProblem
 		f.Message = fmt.Sprintf("the main node %s does not respond, and standby %s is %s", main, name, sb.Summary(now))
 		f.Fix = "start the main node, or if it is lost, switch it off and run `covey cluster takeover` on the standby; a main node with an empty disk counts as lost"
 	case sb.Silent:

@@ -19,13 +19,17 @@ type standbyMetrics struct {
 func newStandbyMetrics(s *Service) *standbyMetrics {
 	labels := []string{"standby", "role"}
 	return &standbyMetrics{
-		service:     s,
-		inSync:      prometheus.NewDesc("covey_standby_in_sync", "1 if a standby responds and has every acknowledged entry of the shards that this node leads.", labels, nil),
-		entries:     prometheus.NewDesc("covey_standby_lag_entries", "Committed log entries that a standby lacks, in the shards that this node leads.", labels, nil),
-		seconds:     prometheus.NewDesc("covey_standby_lag_seconds", "How long a standby has been behind, in the shards that this node leads.", labels, nil),
-		alone:       prometheus.NewDesc("covey_pair_alone", "1 while the main node of a pair does not wait for its standby.", nil, nil),
-		switching:   prometheus.NewDesc("covey_pair_switching", "1 while the nodes of a pair swap their roles.", nil, nil),
-		unreachable: prometheus.NewDesc("covey_pair_main_unreachable", "1 if the main node of a pair has not responded to this node for 5 seconds.", nil, nil),
+		service: s,
+		inSync: prometheus.NewDesc("covey_standby_in_sync",
+			"1 if a standby responds and has every acknowledged entry of the shards that this node leads.", labels, nil),
+		entries: prometheus.NewDesc("covey_standby_lag_entries",
+			"Committed log entries that a standby lacks, in the shards that this node leads.", labels, nil),
+		seconds: prometheus.NewDesc("covey_standby_lag_seconds",
+			"How long a standby has been behind, in the shards that this node leads.", labels, nil),
+		alone:     prometheus.NewDesc("covey_pair_alone", "1 while the main node of a pair does not wait for its standby.", nil, nil),
+		switching: prometheus.NewDesc("covey_pair_switching", "1 while the nodes of a pair swap their roles.", nil, nil),
+		unreachable: prometheus.NewDesc("covey_pair_main_unreachable",
+			"1 if the main node of a pair has not responded to this node for 5 seconds.", nil, nil),
 	}
 }
 
@@ -55,14 +59,20 @@ func (m *standbyMetrics) Collect(metrics chan<- prometheus.Metric) {
 	var led []admin.Shard // only a leader knows what the other replicas have
 	for _, g := range s.cfg.Host.Status() {
 		if g.Leader == s.cfg.Self {
-			led = append(led, admin.Shard{ID: g.Group, Leader: naming.Node(g.Leader), Commit: g.Committed, Replicas: s.cfg.View.ReplicasOf(g)})
+			led = append(led, admin.Shard{
+				ID:       g.Group,
+				Leader:   naming.Node(g.Leader),
+				Commit:   g.Committed,
+				Replicas: s.cfg.View.ReplicasOf(g),
+			})
 		}
 	}
 	for _, id := range s.cfg.Directory.Standbys().Nodes() {
 		if len(led) == 0 || id == s.cfg.Self {
 			continue
 		}
-		sb, labels := describeStandby(id, led, pair), []string{id.String(), "pair"}
+		sb := describeStandby(id, led, pair)
+		labels := []string{id.String(), "pair"}
 		if sb.Permanent {
 			labels[1] = "permanent"
 		}

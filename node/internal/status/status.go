@@ -22,22 +22,32 @@ func (s *Service) Health(context.Context) admin.Health {
 // this node knows about them.
 func (s *Service) Status(ctx context.Context, _ admin.Empty) (admin.Status, error) {
 	status := admin.Status{
-		Node: s.cfg.Self.String(), Version: s.cfg.Version, Hostname: s.cfg.Hostname, Started: s.cfg.Started,
-		Ready: true, Data: s.cfg.Folder.Dir, DiskFree: int64(s.cfg.Load().DiskFree),
-		Cluster: s.cfg.Folder.Self.Cluster, Listen: s.cfg.Listening(), AccountsProblem: s.cfg.Accounts.Problem(),
+		Node:            s.cfg.Self.String(),
+		Version:         s.cfg.Version,
+		Hostname:        s.cfg.Hostname,
+		Started:         s.cfg.Started,
+		Ready:           true,
+		Data:            s.cfg.Folder.Dir,
+		DiskFree:        int64(s.cfg.Load().DiskFree),
+		Cluster:         s.cfg.Folder.Self.Cluster,
+		Listen:          s.cfg.Listening(),
+		AccountsProblem: s.cfg.Accounts.Problem(),
 	}
 	since, full := s.cfg.Full()
-	if status.DiskFull = full; !since.IsZero() {
+	status.DiskFull = full
+	if !since.IsZero() {
 		status.DiskFullSince = &since
 	}
 	log := s.cfg.Log.Totals()
-	status.LogBytes, status.Segments = log.Disk, log.Segments
+	status.LogBytes = log.Disk
+	status.Segments = log.Segments
 	for _, d := range s.cfg.Directory.Domains() {
 		status.Domains++
 		status.Accounts += int64(d.Accounts)
 	}
 	if err := s.cfg.Ready(); err != nil {
-		status.Ready, status.Reason = false, err.Error()
+		status.Ready = false
+		status.Reason = err.Error()
 	}
 	var pair pairView
 	var querying sync.WaitGroup
@@ -46,11 +56,13 @@ func (s *Service) Status(ctx context.Context, _ admin.Empty) (admin.Status, erro
 	querying.Wait()
 	status.Shards = s.cfg.View.Merge(reports)
 	status.Peers = s.describePeers(ctx, status.Shards, reports)
-	status.Problems, status.Migrating = s.problems(status.Shards), s.migrating()
+	status.Problems = s.problems(status.Shards)
+	status.Migrating = s.migrating()
 	status.TimeZone = s.cfg.Directory.TimeZone()
 	status.CompressionAdvice = s.compressionAdvice()
 	s.addRecoveryStatus(&status)
-	if status.OutboundHold = s.cfg.OutboundHold(); status.OutboundHold != nil {
+	status.OutboundHold = s.cfg.OutboundHold()
+	if status.OutboundHold != nil {
 		status.Problems = append(status.Problems, status.OutboundHold.Advice())
 	}
 	status.Backup = new(s.cfg.Backups.Status())
@@ -68,12 +80,17 @@ func (s *Service) Status(ctx context.Context, _ admin.Empty) (admin.Status, erro
 		}
 	}
 	certificates, warnings := s.cfg.Certificates()
-	status.Certificates, status.Problems = certificates, append(status.Problems, warnings...)
+	status.Certificates = certificates
+	status.Problems = append(status.Problems, warnings...)
 	for _, text := range s.Clocks() {
 		status.Warnings = append(status.Warnings, admin.Finding{Check: "clock", Status: admin.FindingProblem, Message: text})
 	}
 	for _, text := range warnings {
-		status.Warnings = append(status.Warnings, admin.Finding{Check: "certificate", Status: admin.FindingProblem, Message: text})
+		status.Warnings = append(status.Warnings, admin.Finding{
+			Check:   "certificate",
+			Status:  admin.FindingProblem,
+			Message: text,
+		})
 	}
 	return status, nil
 }
@@ -112,7 +129,8 @@ func (s *Service) problems(shards []admin.Shard) (lines []string) {
 			}
 			i := slices.IndexFunc(lags, func(l cluster.Lag) bool { return l.Node == id })
 			if i < 0 {
-				i, lags = len(lags), append(lags, cluster.Lag{Node: id})
+				i = len(lags)
+				lags = append(lags, cluster.Lag{Node: id})
 			}
 			lags[i].Add(sh.ID, *r.Behind)
 		}

@@ -30,7 +30,8 @@ func (s *Service) addLeaderZoneWarning(status *admin.Status) {
 		return
 	}
 	f := admin.Finding{
-		Check: "node", Status: admin.FindingWarning,
+		Check:   "node",
+		Status:  admin.FindingWarning,
 		Message: fmt.Sprintf("the leader zone %q has no node that can lead, so leaders are spread over all zones", zone),
 		Fix:     "set [node] zone on the nodes of the main site, or run covey cluster set --leader-zone with another zone or \"\"",
 	}
@@ -45,13 +46,16 @@ const purgeAttention = time.Hour
 func (s *Service) addWarnings(status *admin.Status, pair pairView) {
 	s.addLeaderZoneWarning(status)
 	addDiskWarnings(status)
-	if status.Redundancy = s.redundancy(status.Shards, pair); status.Redundancy != nil && len(status.Redundancy.Short) > 0 && !status.Redundancy.Pair {
+	status.Redundancy = s.redundancy(status.Shards, pair)
+	if status.Redundancy != nil && len(status.Redundancy.Short) > 0 && !status.Redundancy.Pair {
 		f := s.explainShort(status.Redundancy)
 		addProblem(status, f)
 	}
-	if status.EarlyPurge = retention.RecentEarlyPurge(s.cfg.Directory, time.Now()); status.EarlyPurge != nil {
+	status.EarlyPurge = retention.RecentEarlyPurge(s.cfg.Directory, time.Now())
+	if status.EarlyPurge != nil {
 		f := status.EarlyPurge.Warning()
-		if status.Warnings = append(status.Warnings, f); time.Since(status.EarlyPurge.Time) < purgeAttention {
+		status.Warnings = append(status.Warnings, f)
+		if time.Since(status.EarlyPurge.Time) < purgeAttention {
 			status.Problems = append(status.Problems, f.Line())
 		}
 	}
@@ -59,6 +63,10 @@ func (s *Service) addWarnings(status *admin.Status, pair pairView) {
 		status.Warnings = append(status.Warnings, v.Warning())
 	}
 	if good := status.Backup.LastGood; good != nil && good.Versioning != "" { // no mail is at risk, so it is not a problem
-		status.Warnings = append(status.Warnings, admin.Finding{Check: "backup", Status: admin.FindingWarning, Message: good.Versioning})
+		status.Warnings = append(status.Warnings, admin.Finding{
+			Check:   "backup",
+			Status:  admin.FindingWarning,
+			Message: good.Versioning,
+		})
 	}
 }

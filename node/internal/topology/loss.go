@@ -64,7 +64,8 @@ func (s *Service) shardsLostWith(ctx context.Context, id covey.NodeID) ([]lostSh
 func (s *Service) lostAmong(ctx context.Context, id covey.NodeID, members []directory.Node) ([]lostShard, error) {
 	ctx, cancel := context.WithTimeout(ctx, lossTimeout)
 	defer cancel()
-	hasVoter, deadVotes := make(map[covey.ShardID]bool), make(map[covey.ShardID]bool)
+	hasVoter := make(map[covey.ShardID]bool)
+	deadVotes := make(map[covey.ShardID]bool)
 	leftovers := make(map[covey.ShardID][]covey.NodeID)
 	for _, m := range members {
 		if m.ID == id {
@@ -117,7 +118,8 @@ func (s *Service) acceptLoss(ctx context.Context, id covey.NodeID) error {
 	}
 	for i, l := range lost {
 		to := candidates[i%len(candidates)]
-		s.cfg.Logger.Warn("recreating a lost shard: all its mail is gone", "shard", uint32(l.id), "lost_with", id.String(), "at", to.String())
+		s.cfg.Logger.Warn("recreating a lost shard: all its mail is gone",
+			"shard", uint32(l.id), "lost_with", id.String(), "at", to.String())
 		for _, leftover := range l.leftovers {
 			if err := s.recreateShard(ctx, leftover, l.id, 0); err != nil {
 				return err

@@ -82,7 +82,9 @@ func (s *Service) checkDirectoryQuorum(id covey.NodeID) error {
 		}
 	}
 	if slices.Contains(voters, id) && alive <= len(voters)/2 {
-		return covey.Errorf(covey.Denied, "the directory would have no quorum without node %s: only %d of its %d voters would be alive", id, alive, len(voters))
+		return covey.Errorf(covey.Denied,
+			"the directory would have no quorum without node %s: only %d of its %d voters would be alive",
+			id, alive, len(voters))
 	}
 	return nil
 }
@@ -225,7 +227,8 @@ func (s *Service) checkRemovable(ctx context.Context, id covey.NodeID) error {
 			for _, l := range lost {
 				shards = append(shards, l.id)
 			}
-			return covey.Errorf(covey.Denied, "node %s has the only replica of %s and is unreachable: bring it back, or discard all mail stored there with `covey node remove %s --accept-loss`, which lists the affected accounts first",
+			return covey.Errorf(covey.Denied,
+				"node %s has the only replica of %s and is unreachable: bring it back, or discard all mail stored there with `covey node remove %s --accept-loss`, which lists the affected accounts first",
 				id, cluster.ShardList(shards), id)
 		}
 	}
@@ -234,9 +237,12 @@ func (s *Service) checkRemovable(ctx context.Context, id covey.NodeID) error {
 	}
 	switch {
 	case len(onlyReplica) > 0 && len(s.candidates(id)) == 0:
-		return covey.Errorf(covey.Denied, "node %s has the only replica of %s, and no other node can receive it: add a node first", id, cluster.ShardList(onlyReplica))
+		return covey.Errorf(covey.Denied,
+			"node %s has the only replica of %s, and no other node can receive it: add a node first",
+			id, cluster.ShardList(onlyReplica))
 	case len(noQuorum) > 0 && !s.needsNoReplacement(id):
-		return covey.Errorf(covey.Denied, "without node %s there are too few nodes for %d replicas of %s: add a node first and use `covey node replace %s NEW`, or lower the number with `covey cluster set --replicas`",
+		return covey.Errorf(covey.Denied,
+			"without node %s there are too few nodes for %d replicas of %s: add a node first and use `covey node replace %s NEW`, or lower the number with `covey cluster set --replicas`",
 			id, replicas, cluster.ShardList(noQuorum), id)
 	}
 	return nil
@@ -268,7 +274,8 @@ func (s *Service) ProgressIn(id covey.NodeID, shards []admin.Shard) admin.NodeMo
 				voteNeeded(sh, id) || standbys.Paired() && standbys.Pair.Switching
 		}
 		if counts || sh.Leader == "" {
-			left, pending = append(left, sh.ID), append(pending, sh)
+			left = append(left, sh.ID)
+			pending = append(pending, sh)
 		}
 	}
 	if len(left) == 0 {

@@ -53,7 +53,9 @@ func (s *Service) RecreateShard(ctx context.Context, r admin.ShardRequest) error
 		if err != nil { // an interrupted attempt may have recreated the shard there
 			return cluster.Unreached(m.ID, err)
 		}
-		exists = exists || slices.ContainsFunc(shards, func(sh admin.Shard) bool { return sh.ID == r.Shard && len(sh.Replicas) > 0 })
+		exists = exists || slices.ContainsFunc(shards, func(sh admin.Shard) bool {
+			return sh.ID == r.Shard && len(sh.Replicas) > 0
+		})
 	}
 	if !exists {
 		to := s.cfg.Directory.Voters(r.Shard)[0]

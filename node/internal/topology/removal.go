@@ -20,7 +20,8 @@ func (s *Service) checkMajorities(id covey.NodeID, shards []covey.ShardID) error
 	for _, shard := range shards {
 		voters := s.cfg.Directory.Voters(shard)
 		dead := slices.DeleteFunc(slices.Clone(voters), func(v covey.NodeID) bool { return !s.cfg.View.Dead(v) })
-		switch live := len(voters) - len(dead); {
+		live := len(voters) - len(dead)
+		switch {
 		case live <= len(voters)/2:
 			down.add(shard, naming.Nodes(dead))
 		case len(dead) > 0 && !slices.Contains(dead, id) && live-1 <= len(voters)/2:
@@ -29,7 +30,8 @@ func (s *Service) checkMajorities(id covey.NodeID, shards []covey.ShardID) error
 	}
 	switch {
 	case len(down.shards) > 0:
-		return covey.Errorf(covey.Denied, "node %s cannot be removed: there is no quorum in %s, and replicas cannot be moved without a quorum. First restart one of these dead nodes with its data: %s. If they are all permanently lost, see covey cluster recover",
+		return covey.Errorf(covey.Denied,
+			"node %s cannot be removed: there is no quorum in %s, and replicas cannot be moved without a quorum. First restart one of these dead nodes with its data: %s. If they are all permanently lost, see covey cluster recover",
 			id, cluster.ShardList(down.shards), down.nodeList())
 	case len(needed.shards) > 0:
 		return covey.Errorf(covey.Denied, "node %s is needed for the quorum of %s: first start, remove or replace the dead %s",
@@ -80,7 +82,9 @@ func waitingFor(id covey.NodeID, pending []admin.Shard, candidates []covey.NodeI
 				silentVoters = append(silentVoters, r.Node)
 			}
 		}
-		hasCandidate := slices.ContainsFunc(candidates, func(h covey.NodeID) bool { return !slices.Contains(sh.Wanted, h.String()) })
+		hasCandidate := slices.ContainsFunc(candidates, func(h covey.NodeID) bool {
+			return !slices.Contains(sh.Wanted, h.String())
+		})
 		switch {
 		case sh.Leader == "":
 			leaderless.add(sh.ID, nil)
@@ -96,11 +100,14 @@ func waitingFor(id covey.NodeID, pending []admin.Shard, candidates []covey.NodeI
 	}
 	switch {
 	case len(leaderless.shards) > 0:
-		return fmt.Sprintf("waiting for a leader of %s: if this persists, there is no quorum; start the nodes that `covey status` shows as dead", cluster.ShardList(leaderless.shards))
+		return fmt.Sprintf("waiting for a leader of %s: if this persists, there is no quorum; start the nodes that `covey status` shows as dead",
+			cluster.ShardList(leaderless.shards))
 	case len(silent.shards) > 0:
-		return fmt.Sprintf("waiting for %s (not responding or behind in %s): start, remove or replace it", silent.nodeList(), cluster.ShardList(silent.shards))
+		return fmt.Sprintf("waiting for %s (not responding or behind in %s): start, remove or replace it",
+			silent.nodeList(), cluster.ShardList(silent.shards))
 	case len(unplaced.shards) > 0:
-		return fmt.Sprintf("waiting for a node that can hold a replica of %s: add or start one, or cancel a drain with `covey node drain --undo`", cluster.ShardList(unplaced.shards))
+		return fmt.Sprintf("waiting for a node that can hold a replica of %s: add or start one, or cancel a drain with `covey node drain --undo`",
+			cluster.ShardList(unplaced.shards))
 	case len(copying.shards) > 0:
 		return fmt.Sprintf(waitingForCopy, copying.nodeList())
 	case len(notDropped.shards) > 0: // older versions drop a dead voter only when another node replaces it
@@ -116,7 +123,8 @@ type affected struct {
 }
 
 func (f *affected) add(shard covey.ShardID, nodes []string) {
-	f.shards, f.nodes = append(f.shards, shard), append(f.nodes, nodes...)
+	f.shards = append(f.shards, shard)
+	f.nodes = append(f.nodes, nodes...)
 }
 
 func (f *affected) nodeList() string {

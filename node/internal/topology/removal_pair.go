@@ -31,7 +31,8 @@ func (s *Service) pairAfterReplacement(old, by covey.NodeID) (directory.Pair, bo
 	if len(nodes) != 3 || len(others) != 1 || s.cfg.Directory.Settings().Replicas == 1 {
 		return directory.Pair{}, false
 	}
-	if partner := s.cfg.Directory.Standbys().Pair.Partner(others[0]); partner != old && partner != by && s.cfg.Member.FormerPair().Partner(others[0]) != old {
+	partner := s.cfg.Directory.Standbys().Pair.Partner(others[0])
+	if partner != old && partner != by && s.cfg.Member.FormerPair().Partner(others[0]) != old {
 		return directory.Pair{}, false
 	}
 	return directory.Pair{Main: others[0], Standby: by, Switching: true}, true
@@ -71,9 +72,11 @@ func standbyProgress(id covey.NodeID, shards []admin.Shard) admin.NodeMove {
 	var pending []admin.Shard
 	for _, sh := range shards {
 		if sh.Leader == "" || sh.Unverified || votes(sh, id) || slices.Contains(sh.Wanted, id.String()) {
-			move.Shards, pending = append(move.Shards, sh.ID), append(pending, sh)
+			move.Shards = append(move.Shards, sh.ID)
+			pending = append(pending, sh)
 		}
 	}
-	move.Done, move.Waiting = len(pending) == 0, waitingFor(id, pending, nil)
+	move.Done = len(pending) == 0
+	move.Waiting = waitingFor(id, pending, nil)
 	return move
 }

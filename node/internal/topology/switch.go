@@ -60,7 +60,8 @@ func (s *Service) currentPair() (directory.Pair, error) {
 		return standbys.Pair, nil
 	}
 	advice := "`covey cluster pair` converts a cluster of two nodes"
-	switch n := len(s.cfg.View.RegularNodes()); {
+	n := len(s.cfg.View.RegularNodes())
+	switch {
 	case n < 2:
 		advice = "a switch needs a second node that is not a permanent standby"
 	case n > 2:
@@ -70,7 +71,8 @@ func (s *Service) currentPair() (directory.Pair, error) {
 }
 
 func (s *Service) mainDownAdvice(pair directory.Pair) string {
-	return fmt.Sprintf("main node %s does not respond: start it, or if it is permanently lost, switch it off and run `covey cluster takeover` on the standby", s.nodeLabel(pair.Main))
+	return fmt.Sprintf("main node %s does not respond: start it, or if it is permanently lost, switch it off and run `covey cluster takeover` on the standby",
+		s.nodeLabel(pair.Main))
 }
 
 // swapRoles starts a switch, or reverses an unfinished one. Reversing does not need the other node,
@@ -118,7 +120,9 @@ func (s *Service) awaitSync(ctx context.Context, pair directory.Pair) error {
 	if !responded {
 		return covey.Errorf(covey.Denied, "%s", s.mainDownAdvice(pair))
 	}
-	return covey.Errorf(covey.Denied, "standby %s is not in sync with main node %s: try again when `covey status` shows that it is", s.nodeLabel(pair.Standby), s.nodeLabel(pair.Main))
+	return covey.Errorf(covey.Denied,
+		"standby %s is not in sync with main node %s: try again when `covey status` shows that it is",
+		s.nodeLabel(pair.Standby), s.nodeLabel(pair.Main))
 }
 
 // checkLeaders returns an error if a shard is unavailable, since its move could not finish, or if its
@@ -127,7 +131,9 @@ func checkLeaders(shards []admin.Shard) error {
 	var down []covey.ShardID
 	for _, sh := range shards {
 		if len(sh.Differ) > 0 {
-			return covey.Errorf(covey.Denied, "the replicas of shard %d differ, so users would see other mail after a switch; see \"Replicas differ\" in docs/guides/troubleshooting.md", sh.ID)
+			return covey.Errorf(covey.Denied,
+				"the replicas of shard %d differ, so users would see other mail after a switch; see \"Replicas differ\" in docs/guides/troubleshooting.md",
+				sh.ID)
 		}
 		if sh.Leader == "" || sh.Unverified || sh.Stopped != "" {
 			down = append(down, sh.ID)
@@ -150,7 +156,8 @@ func (s *Service) FormPair(ctx context.Context, r admin.SwitchRequest) (admin.Sw
 	nodes := s.cfg.View.RegularNodes()
 	switch {
 	case len(nodes) != 2:
-		return admin.Switch{}, covey.Errorf(covey.Denied, "a pair needs exactly two nodes, not counting permanent standbys; the cluster has %d", len(nodes))
+		return admin.Switch{}, covey.Errorf(covey.Denied,
+			"a pair needs exactly two nodes, not counting permanent standbys; the cluster has %d", len(nodes))
 	case s.cfg.Directory.Level() < directory.LevelStandby:
 		return admin.Switch{}, covey.Errorf(covey.Denied, "a node runs a version without standbys: upgrade all nodes first")
 	}
@@ -164,7 +171,8 @@ func (s *Service) FormPair(ctx context.Context, r admin.SwitchRequest) (admin.Sw
 	}
 	i := slices.Index(nodes, main)
 	if i < 0 {
-		return admin.Switch{}, covey.Errorf(covey.Invalid, "node %s is a permanent standby; name another node with --main", s.nodeLabel(main))
+		return admin.Switch{}, covey.Errorf(covey.Invalid,
+			"node %s is a permanent standby; name another node with --main", s.nodeLabel(main))
 	}
 	for _, id := range nodes {
 		if err := s.checkCanLead(ctx, id); err != nil {
@@ -190,7 +198,9 @@ func (s *Service) repeatFormPair(ctx context.Context, r admin.SwitchRequest) (ad
 	}
 	m, err := s.cfg.Peers.Member(ctx, r.Main)
 	if err == nil && m.ID.String() != status.Main {
-		err = covey.Errorf(covey.Denied, "the cluster is already a pair with main node %s; `covey cluster switch` changes that", admin.NodeLabel(status.Main, status.MainHostname))
+		err = covey.Errorf(covey.Denied,
+			"the cluster is already a pair with main node %s; `covey cluster switch` changes that",
+			admin.NodeLabel(status.Main, status.MainHostname))
 	}
 	return status, err
 }
@@ -211,9 +221,11 @@ func (s *Service) checkSpaceForAll(ctx context.Context, nodes []covey.NodeID) er
 	for _, id := range nodes {
 		load, known := loads[id]
 		if id == s.cfg.Self {
-			load, known = s.cfg.Load(), true
+			load = s.cfg.Load()
+			known = true
 		} else if g, ok := s.cfg.Links.Gossiped(id); ok && !known {
-			load, known = g.Load, true
+			load = g.Load
+			known = true
 		}
 		if !known {
 			return covey.Errorf(covey.Unavailable, "node %s did not report its free disk space; try again", id)
@@ -231,12 +243,15 @@ func checkSpace(id covey.NodeID, free int64, shards []admin.Shard, ratio float64
 	var plain, largest int64
 	for _, sh := range shards {
 		if !hasCopy(sh, id) {
-			plain, largest = plain+sh.LiveData, max(largest, sh.LiveData)
+			plain = plain + sh.LiveData
+			largest = max(largest, sh.LiveData)
 		}
 	}
 	need := largest + int64(ratio*float64(plain-largest)) + plain/4 // LiveData does not include the databases
 	if free < need {
-		return covey.Errorf(covey.Denied, "node %s needs %s for a copy of the other node's mail, but has %s free: add disk space first", id, bytesize.Format(need), bytesize.Format(free))
+		return covey.Errorf(covey.Denied,
+			"node %s needs %s for a copy of the other node's mail, but has %s free: add disk space first",
+			id, bytesize.Format(need), bytesize.Format(free))
 	}
 	return nil
 }
@@ -261,13 +276,20 @@ func (s *Service) SwitchStatus(ctx context.Context, _ admin.Empty) (admin.Switch
 	if err != nil {
 		return admin.Switch{}, err
 	}
-	status := admin.Switch{Main: pair.Main.String(), Standby: pair.Standby.String(), Done: !pair.Switching, Shards: []covey.ShardID{}}
-	status.MainHostname, status.StandbyHostname = s.cfg.Peers.Hostname(pair.Main), s.cfg.Peers.Hostname(pair.Standby)
+	status := admin.Switch{
+		Main:    pair.Main.String(),
+		Standby: pair.Standby.String(),
+		Done:    !pair.Switching,
+		Shards:  []covey.ShardID{},
+	}
+	status.MainHostname = s.cfg.Peers.Hostname(pair.Main)
+	status.StandbyHostname = s.cfg.Peers.Hostname(pair.Standby)
 	if status.Done {
 		ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 		defer cancel()
 		sync, err := s.cfg.Member.Pair(ctx)
-		if status.InSync = err == nil && sync.InSync; status.InSync {
+		status.InSync = err == nil && sync.InSync
+		if status.InSync {
 			return status, nil
 		}
 	}
@@ -286,7 +308,8 @@ func (s *Service) SwitchStatus(ctx context.Context, _ admin.Empty) (admin.Switch
 	}
 	for _, id := range []covey.NodeID{pair.Main, pair.Standby} {
 		if !s.isRunning(ctx, id) {
-			status.Waiting = fmt.Sprintf("waiting for node %s: start it, or if it is permanently lost, run `covey cluster takeover` on the other node", s.nodeLabel(id))
+			status.Waiting = fmt.Sprintf("waiting for node %s: start it, or if it is permanently lost, run `covey cluster takeover` on the other node",
+				s.nodeLabel(id))
 		}
 	}
 	return status, nil

@@ -26,7 +26,8 @@ func WaitForMove(ctx context.Context, op MoveFunc, req admin.NodeRequest, progre
 	for started := false; ; started = true {
 		m, err := op(ctx, req)
 		if started && ctx.Err() == nil && admin.Temporary(err) {
-			m, err = last, nil
+			m = last
+			err = nil
 		}
 		if err != nil || m.Done {
 			return m, err
@@ -39,7 +40,8 @@ func WaitForMove(ctx context.Context, op MoveFunc, req admin.NodeRequest, progre
 		}
 		// Report a reason only if it lasts for two attempts.
 		if m.Waiting != "" && m.Waiting == last.Waiting && m.Waiting != reported {
-			update.Waiting, reported = m.Waiting, m.Waiting
+			update.Waiting = m.Waiting
+			reported = m.Waiting
 		}
 		last = m
 		progress(update)

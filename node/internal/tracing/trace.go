@@ -39,12 +39,14 @@ func (s *Service) Trace(ctx context.Context, r admin.TraceRequest) (admin.TraceA
 	}
 	if domain := tracedDomain(r.Name); domain != "" {
 		if s.cfg.Directory.Level() < directory.LevelPeople { // an older node would report no mail
-			return admin.TraceAnswer{}, covey.Errorf(covey.Unavailable, "%w", covey.Bound("cannot trace a whole domain: some nodes run an older version of Covey; upgrade them first"))
+			return admin.TraceAnswer{}, covey.Errorf(covey.Unavailable, "%w",
+				covey.Bound("cannot trace a whole domain: some nodes run an older version of Covey; upgrade them first"))
 		}
 		q.Also = s.domainNames(domain, r.Domains)
 	}
 	result := s.searchLogs(ctx, q)
-	if q.Deliveries = result.acceptedDeliveries(); r.Name != "" && len(q.Deliveries) > 0 {
+	q.Deliveries = result.acceptedDeliveries()
+	if r.Name != "" && len(q.Deliveries) > 0 {
 		later := s.searchLogs(ctx, q)
 		result.Entries = append(result.Entries, dropOtherRecipients(later.Entries, result.Entries, append([]string{r.Name}, q.Also...))...)
 		result.More = result.More || later.More
@@ -58,7 +60,8 @@ func (s *Service) Trace(ctx context.Context, r admin.TraceRequest) (admin.TraceA
 		result.Entries = slices.DeleteFunc(result.Entries, func(e admin.Traced) bool { return e.Event != r.Event })
 	}
 	if excess := len(result.Entries) - r.Limit; excess > 0 {
-		result.Entries, result.More = result.Entries[excess:], true
+		result.Entries = result.Entries[excess:]
+		result.More = true
 	}
 	return result.TraceAnswer, nil
 }
@@ -190,9 +193,31 @@ func describeEntry(id covey.NodeID, e *maillog.Entry) admin.Traced {
 		to[i] = admin.TracedRecipient(r)
 	}
 	t := admin.Traced{
-		Time: e.Time, Node: id.String(), Event: e.Event, Transaction: e.Transaction, Delivery: e.Delivery, MessageID: e.MessageID, Subject: e.Subject,
-		Listener: e.Listener, Remote: e.Remote, From: e.From, User: e.User, Via: e.Via, TLS: e.TLS, To: to, Recipients: e.Named, Size: e.Size, Code: e.Code,
-		Queued: e.Queued, Resent: e.Resent, Reason: cmp.Or(e.Reason, e.Reply), Outcome: cmp.Or(e.Outcome, e.Action), Try: e.Try, Reply: e.Said, About: e.About, Verdict: e.Verdict,
+		Time:        e.Time,
+		Node:        id.String(),
+		Event:       e.Event,
+		Transaction: e.Transaction,
+		Delivery:    e.Delivery,
+		MessageID:   e.MessageID,
+		Subject:     e.Subject,
+		Listener:    e.Listener,
+		Remote:      e.Remote,
+		From:        e.From,
+		User:        e.User,
+		Via:         e.Via,
+		TLS:         e.TLS,
+		To:          to,
+		Recipients:  e.Named,
+		Size:        e.Size,
+		Code:        e.Code,
+		Queued:      e.Queued,
+		Resent:      e.Resent,
+		Reason:      cmp.Or(e.Reason, e.Reply),
+		Outcome:     cmp.Or(e.Outcome, e.Action),
+		Try:         e.Try,
+		Reply:       e.Said,
+		About:       e.About,
+		Verdict:     e.Verdict,
 	}
 	if t.Delivery == (covey.DeliveryID{}).String() { // earlier versions logged this for a rejected message
 		t.Delivery = ""

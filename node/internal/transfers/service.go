@@ -31,7 +31,11 @@ type Service struct {
 // New returns a Service and registers its handlers for requests from other nodes.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg}
-	s.server = transfer.NewServer(transfer.ServerConfig{Shards: cfg.Shards, Mailboxes: cfg.Mailboxes, ProposeAll: cfg.Shards.ProposeAll})
+	s.server = transfer.NewServer(transfer.ServerConfig{
+		Shards:     cfg.Shards,
+		Mailboxes:  cfg.Mailboxes,
+		ProposeAll: cfg.Shards.ProposeAll,
+	})
 	cfg.Links.Handle(cluster.MethodTransfer, s.serveTransfer)
 	return s
 }

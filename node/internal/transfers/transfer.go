@@ -24,7 +24,8 @@ func (s *Service) Transfer(ctx context.Context, shard covey.ShardID, request []b
 	if s.cfg.Directory.Level() < directory.LevelBackup || !levelAllows(s.cfg.Directory.Level(), request) {
 		return nil, covey.Errorf(covey.Denied, unfinishedUpgrade)
 	}
-	if _, shards := s.cfg.Directory.Cluster(); shard == covey.DirectoryShard || uint32(shard) > shards {
+	_, shards := s.cfg.Directory.Cluster()
+	if shard == covey.DirectoryShard || uint32(shard) > shards {
 		return nil, covey.Errorf(covey.Invalid, "unknown shard %d", shard)
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)

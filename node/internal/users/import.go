@@ -117,7 +117,8 @@ type bareAccount struct {
 // account, and returns the accounts to create without a password.
 func (im *userImport) sortOut(ctx context.Context) (bare []bareAccount, err error) {
 	for i, line := range im.req.Lines {
-		none, disabled := flagAt(im.req.NoPassword, i), flagAt(im.req.Disabled, i)
+		none := flagAt(im.req.NoPassword, i)
+		disabled := flagAt(im.req.Disabled, i)
 		addr, ok := ImportedAddress(im.req, i)
 		if !ok && none || (none || disabled) && strings.Contains(line, "\n") {
 			im.fail(i, covey.Errorf(covey.Invalid, "expected a valid address on a single line"))
@@ -139,11 +140,13 @@ func (im *userImport) sortOut(ctx context.Context) (bare []bareAccount, err erro
 			c, err = im.s.cfg.Directory.Credentials(ctx, addr)
 			a = c.Account
 		}
-		switch exists := err == nil; {
+		exists := err == nil
+		switch {
 		case !exists && !errors.Is(err, covey.NotFound):
 			return nil, err
 		case none && a.Origin == directory.Withdrawn:
-			im.fail(i, covey.Errorf(covey.Exists, "%s was deleted from the account database; take it over with `covey user add --no-password`", addr))
+			im.fail(i, covey.Errorf(covey.Exists,
+				"%s was deleted from the account database; take it over with `covey user add --no-password`", addr))
 		case exists && disabled && !a.Disabled: // its password is not set either, because that would work
 			im.res.StillEnabled = append(im.res.StillEnabled, addr.String())
 			im.skip(i)
@@ -247,7 +250,9 @@ func (im *userImport) setPasswords(ctx context.Context) error {
 func (s *Service) importNames(ctx context.Context, r admin.ImportRequest, failed []directory.LineError, res *admin.ImportResult) (err error) {
 	var names []directory.Name
 	for i, name := range r.Names {
-		_, rejected := slices.BinarySearchFunc(failed, i+1, func(e directory.LineError, line int) int { return cmp.Compare(e.Line, line) })
+		_, rejected := slices.BinarySearchFunc(failed, i+1, func(e directory.LineError, line int) int {
+			return cmp.Compare(e.Line, line)
+		})
 		if addr, ok := ImportedAddress(r, i); ok && name != "" && !rejected {
 			names = append(names, directory.Name{Address: addr, Name: name})
 		}

@@ -16,13 +16,20 @@ func (s *Service) SearchUsers(ctx context.Context, r admin.SearchRequest) (resul
 	if err != nil {
 		return result, err
 	}
-	found, err := s.cfg.Directory.SearchAccounts(ctx, directory.Search{Text: r.Text, Domains: r.Domains, After: page.After, Limit: page.Limit})
+	found, err := s.cfg.Directory.SearchAccounts(ctx, directory.Search{
+		Text:    r.Text,
+		Domains: r.Domains,
+		After:   page.After,
+		Limit:   page.Limit,
+	})
 	if err != nil {
 		return result, err
 	}
-	accounts, ids := make([]directory.Account, len(found.Matches)), make([]covey.AccountID, len(found.Matches))
+	accounts := make([]directory.Account, len(found.Matches))
+	ids := make([]covey.AccountID, len(found.Matches))
 	for i, m := range found.Matches {
-		accounts[i], ids[i] = m.Account, m.ID
+		accounts[i] = m.Account
+		ids[i] = m.ID
 	}
 	users, err := s.describeUsers(ctx, accounts)
 	if err != nil {

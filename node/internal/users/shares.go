@@ -18,9 +18,12 @@ func (s *Service) Share(ctx context.Context, r admin.Share) (admin.Share, error)
 	if err != nil {
 		return admin.Share{}, err
 	}
-	r.Address, r.Delegate = owner.Address.String(), delegate.Address.String()
+	r.Address = owner.Address.String()
+	r.Delegate = delegate.Address.String()
 	return r, s.cfg.Directory.SetShare(ctx, directory.Share{
-		Owner: owner.ID, Delegate: delegate.ID, Rights: directory.Rights{ReadOnly: r.ReadOnly, SendAs: r.SendAs},
+		Owner:    owner.ID,
+		Delegate: delegate.ID,
+		Rights:   directory.Rights{ReadOnly: r.ReadOnly, SendAs: r.SendAs},
 	})
 }
 
@@ -37,7 +40,8 @@ func (s *Service) shareAccounts(ctx context.Context, address, delegateAddress st
 	if err = s.cfg.CatchUp(ctx); err != nil { // an address may just have changed hands on another node
 		return owner, delegate, err
 	}
-	if owner, err = s.Account(ctx, address); err == nil {
+	owner, err = s.Account(ctx, address)
+	if err == nil {
 		delegate, err = s.Account(ctx, delegateAddress)
 	}
 	return owner, delegate, err
@@ -75,12 +79,18 @@ func (s *Service) Shares(ctx context.Context, name string) ([]admin.Share, error
 	for _, share := range shares {
 		owner, ownerErr := dir.ByID(ctx, share.Owner)
 		delegate, err := dir.ByID(ctx, share.Delegate)
-		if err = cmp.Or(ownerErr, err); errors.Is(err, covey.NotFound) {
+		err = cmp.Or(ownerErr, err)
+		if errors.Is(err, covey.NotFound) {
 			continue // removed meanwhile
 		} else if err != nil {
 			return nil, err
 		}
-		list = append(list, admin.Share{Address: owner.Address.String(), Delegate: delegate.Address.String(), ReadOnly: share.ReadOnly, SendAs: share.SendAs})
+		list = append(list, admin.Share{
+			Address:  owner.Address.String(),
+			Delegate: delegate.Address.String(),
+			ReadOnly: share.ReadOnly,
+			SendAs:   share.SendAs,
+		})
 	}
 	slices.SortFunc(list, func(a, b admin.Share) int {
 		return cmp.Or(strings.Compare(a.Address, b.Address), strings.Compare(a.Delegate, b.Delegate))

@@ -85,7 +85,8 @@ func (s *Service) serveAccounts(_ context.Context, _ covey.NodeID, req []byte) (
 	}
 	var reply []byte
 	for range count {
-		shard, account := r.Uint(), covey.AccountID(r.Uint())
+		shard := r.Uint()
+		account := covey.AccountID(r.Uint())
 		if r.Err() != nil {
 			break
 		}

@@ -93,6 +93,7 @@ func New(cfg Config) *Server {
 	s.addNodes()
 	s.addCluster()
 	s.addCompaction()
+	s.addPair()
 	s.addSettings()
 	s.addBackups()
 	s.addUndelete()

@@ -22,10 +22,22 @@ func (s *Server) addNodes() {
 	handle(s, route{pattern: "DELETE /nodes/{node}/drain", id: "undrain_node", summary: "Let a node hold replicas again", needs: admin.NodeDrain}, s.undrainNode)
 	handle(s, route{pattern: "POST /nodes/{node}/replace", id: "replace_node", summary: "Move a node's replicas to another node and remove it; repeat until done", needs: admin.NodeReplace}, s.replaceNode)
 
-	// huma documents only one status for success.
 	paths := s.huma.OpenAPI().Paths
 	const path = basePath + "/nodes/{node}"
-	for _, op := range []*huma.Operation{paths[path].Delete, paths[path+"/drain"].Post, paths[path+"/replace"].Post} {
+	documentAccepted(paths[path].Delete, paths[path+"/drain"].Post, paths[path+"/replace"].Post)
+}
+
+// progressStatus returns the status for an operation that continues in the background.
+func progressStatus(finished bool) int {
+	if finished {
+		return http.StatusOK
+	}
+	return http.StatusAccepted
+}
+
+// documentAccepted adds the 202 of progressStatus, because huma documents only one status for success.
+func documentAccepted(operations ...*huma.Operation) {
+	for _, op := range operations {
 		op.Responses["202"] = &huma.Response{Description: "Not done yet", Content: op.Responses["200"].Content}
 	}
 }
@@ -119,11 +131,7 @@ func shardNumbers(list []covey.ShardID) []uint32 {
 
 func (s *Server) moveReplicas(ctx context.Context, op ops.Op[admin.NodeRequest, admin.NodeMove], req admin.NodeRequest) (*progressResponse, error) {
 	m, err := call(ctx, s, op, req)
-	status := http.StatusAccepted
-	if m.Done {
-		status = http.StatusOK
-	}
-	return &progressResponse{status, nodeProgress{Done: m.Done, ShardsLeft: shardNumbers(m.Shards), Waiting: m.Waiting, Warning: m.Warning}}, err
+	return &progressResponse{progressStatus(m.Done), nodeProgress{Done: m.Done, ShardsLeft: shardNumbers(m.Shards), Waiting: m.Waiting, Warning: m.Warning}}, err
 }
 
 func (s *Server) drainNode(ctx context.Context, in *nodePath) (*progressResponse, error) {

@@ -38,7 +38,6 @@ var gaps = []struct {
 	{both, "its result is part of DiagnoseNode or of covey doctor", "DanglingList"},
 	{both, "permanently deletes recoverable mail, which a stolen session or token must not be able to do", "DeletedPurge"},
 	{both, "not built yet: rules for remote replies, and recoverable mail across accounts", "QueueReplies DeletedAccounts"},
-	{both, "not built yet: forming a pair and switching it, except by draining the main node", "ClusterSwitch ClusterPair SwitchStatus"},
 
 	{api, "a token that could create tokens would outlive its own revocation", "TokenCreate TokenRevoke"},
 	{api, "a lookup for a confirmation page or prompt", "AliasesTo NodeLoss UserInShard FindAccount"},

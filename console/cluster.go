@@ -15,9 +15,15 @@ import (
 type clusterPage struct {
 	clusterMap
 	Verdict   verdict
+	Level     uint32
 	Rebalance admin.Rebalance
 	Node      mapNode   // on a node's page
 	Spares    []mapNode // the nodes that could replace Node
+}
+
+// HeldBackBy returns the nodes that have yet to be upgraded.
+func (p clusterPage) HeldBackBy() []mapNode {
+	return slices.DeleteFunc(slices.Clone(p.Nodes), func(n mapNode) bool { return !n.HoldsBack })
 }
 
 func (v *request) loadCluster() (page clusterPage, err error) {
@@ -27,6 +33,7 @@ func (v *request) loadCluster() (page clusterPage, err error) {
 	}
 	doctor.MarkUnresponsive(status.Peers)
 	page.clusterMap, page.Verdict = newClusterMap(status), clusterVerdict(status)
+	page.Level = status.ClusterLevel
 	page.Rebalance, err = call(v, ops.RebalanceStatus, admin.Empty{})
 	return page, err
 }

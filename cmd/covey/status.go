@@ -48,6 +48,7 @@ func (c *statusCmd) Run(ctx context.Context, io stdio) error {
 	}
 	warned := func(p admin.Peer) bool { return p.Standby != nil && p.Standby.NeedsAttention() } // Problems has their lines
 	fmt.Fprint(io.out, standbyText(slices.DeleteFunc(slices.Clone(s.Peers), warned), time.Now()))
+	fmt.Fprint(io.out, clusterLevelText(s))
 	if s.TimeZone != "" {
 		fmt.Fprintf(io.out, "time zone: %s\n", s.TimeZone)
 	}
@@ -90,7 +91,7 @@ func (c *statusCmd) Run(ctx context.Context, io stdio) error {
 		return err
 	}
 	fmt.Fprintln(io.out)
-	if err := io.table("node address version state since role leads replicas clients free log name", peerRows(s.Peers)); err != nil {
+	if err := io.table("node address version state since role leads replicas clients free log level name", peerRows(s.Peers)); err != nil {
 		return err
 	}
 	if err := printDiskUsage(io, s.Peers); err != nil {
@@ -166,7 +167,7 @@ func peerRows(peers []admin.Peer) [][]string {
 		rows[i] = []string{
 			p.Node, orDash(p.Address), p.Version, p.State, p.Since.Format(time.DateTime), roleText(p),
 			strconv.Itoa(p.Leads), strconv.Itoa(p.Replicas), strconv.FormatInt(p.Connections, 10), formatSize(p.DiskFree), formatSize(p.LogBytes),
-			orDash(p.Hostname),
+			nodeLevelText(p), orDash(p.Hostname),
 		}
 	}
 	return rows

@@ -27,6 +27,8 @@ type cluster struct {
 	Ready               bool          `json:"ready" doc:"Whether that node is ready to serve mail."`
 	Nodes               int           `json:"nodes"`
 	NodesAlive          int           `json:"nodes_alive"`
+	Level               uint32        `json:"level" doc:"The cluster level, which determines the features in use."`
+	HeldBackBy          []string      `json:"held_back_by" doc:"The IDs of the nodes that support a lower level than another node."`
 	Shards              int           `json:"shards" doc:"The number of mailbox shards."`
 	ShardsWithoutLeader []uint32      `json:"shards_without_leader"`
 	LostShards          []uint32      `json:"lost_shards"`
@@ -58,10 +60,14 @@ func (s *Server) getCluster(ctx context.Context, _ *noInput) (*response[cluster]
 	c := cluster{
 		ID: status.Cluster, Node: status.Node, Ready: status.Ready, Nodes: len(status.Peers), Domains: status.Domains, Accounts: status.Accounts,
 		ShardsWithoutLeader: []uint32{}, LostShards: shardNumbers(status.LostShards), Problems: orEmpty(status.Problems), TimeZone: status.TimeZone,
+		Level: status.ClusterLevel, HeldBackBy: []string{},
 	}
 	for _, p := range status.Peers {
 		if p.State == "alive" {
 			c.NodesAlive++
+		}
+		if p.HoldsBack {
+			c.HeldBackBy = append(c.HeldBackBy, p.Node)
 		}
 	}
 	for _, sh := range status.Shards {

@@ -48,6 +48,8 @@ type node struct {
 	PeerAddress   string    `json:"peer_address"`
 	Zone          string    `json:"zone,omitempty"`
 	Version       string    `json:"version"`
+	Level         uint32    `json:"level" doc:"The highest cluster level that its version supports."`
+	HoldsBack     bool      `json:"holds_back" doc:"Another node supports a higher level, so this one has yet to be upgraded."`
 	State         string    `json:"state" doc:"alive, dead, left, refused, removed or unknown."`
 	StateSince    time.Time `json:"state_since,omitzero"`
 	Draining      bool      `json:"draining"`
@@ -76,7 +78,7 @@ func nodeOf(p admin.Peer) node {
 	return node{
 		ID: p.Node, Hostname: p.Hostname, PeerAddress: p.Address, Zone: p.Zone, Version: p.Version, State: p.State, StateSince: p.Since,
 		Draining: p.Role == "draining", Leads: p.Leads, Replicas: p.Replicas, DiskFreeBytes: p.DiskFree, DiskFull: p.DiskFull,
-		LogBytes: p.LogBytes, Connections: p.Connections, Disk: (*diskUsage)(p.Disk),
+		LogBytes: p.LogBytes, Connections: p.Connections, Disk: (*diskUsage)(p.Disk), Level: p.Level, HoldsBack: p.HoldsBack,
 	}
 }
 

@@ -352,6 +352,9 @@ type Peer struct {
 	Move         *NodeMove `json:"move,omitempty"`         // the progress of a draining node
 	Removing     bool      `json:"removing,omitempty"`     // the responding node will remove it when it is drained
 
+	Level     uint32 `json:"level,omitempty"`      // the highest cluster level that it supports; 0 if the responding node runs an older release
+	HoldsBack bool   `json:"holds_back,omitempty"` // another node supports a higher level, which the cluster cannot reach until this one is upgraded
+
 	Main    bool     `json:"main,omitempty"`    // it is the main node of a pair
 	Standby *Standby `json:"standby,omitempty"` // the state of its copy, if it is a standby
 
@@ -401,6 +404,8 @@ type Status struct {
 	Listen   []Listen  `json:"listen"`
 	Peers    []Peer    `json:"nodes"`
 	Shards   []Shard   `json:"shards"`
+
+	ClusterLevel uint32 `json:"cluster_level,omitempty"` // the level in use; 0 if the responding node runs an older release
 
 	Migrating *Migrating `json:"migrating,omitempty"` // omitted if no account is being migrated
 

@@ -18,6 +18,7 @@ func (s *Service) Collectors() []prometheus.Collector {
 	}
 	return []prometheus.Collector{
 		newStandbyMetrics(s),
+		newLevelMetrics(s.cfg.Directory),
 		gauge("covey_mail_copies", "Up-to-date replicas of the mailbox shard that has the fewest, as far as this node knows.",
 			func(r *admin.Redundancy) int { return r.Copies }),
 		gauge("covey_node_failures_tolerated", "Further nodes that can fail while all mail stays available, as far as this node knows.",

@@ -56,6 +56,7 @@ func (s *Service) Status(ctx context.Context, _ admin.Empty) (admin.Status, erro
 	querying.Wait()
 	status.Shards = s.cfg.View.Merge(reports)
 	status.Peers = s.describePeers(ctx, status.Shards, reports)
+	addLevels(&status, s.cfg.Directory)
 	status.Problems = s.problems(status.Shards)
 	status.Migrating = s.migrating()
 	status.TimeZone = s.cfg.Directory.TimeZone()

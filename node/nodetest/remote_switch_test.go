@@ -114,6 +114,7 @@ func TestAPIFormsAndSwitchesPair(t *testing.T) {
 }
 
 func TestConsoleFormsAndSwitchesPair(t *testing.T) {
+	takesLong(t)
 	c, a, b := unpaired(t)
 	MustRun(t, a, ops.ClusterSet, admin.Settings{Replicas: new(3)})
 	op := newConsoleClient(t, a, Users()[0], admin.Operator)

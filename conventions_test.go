@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"go/types"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -15,6 +16,9 @@ const (
 	maxFileLines = 700
 	maxFuncLines = 120
 	maxParams    = 5
+
+	maxMethods        = 80
+	maxWebmailMethods = 40 // its handlers are split by page
 )
 
 // TestConventions enforces the rules in docs/contributing.md that can be checked mechanically.
@@ -47,29 +51,129 @@ func TestConventions(t *testing.T) {
 	}
 }
 
-// TestWebmailTypesAreSmall keeps the handlers split by page, instead of collecting on one type.
-func TestWebmailTypesAreSmall(t *testing.T) {
-	const maxMethods = 40
+// largeTypes has the ceiling of each type that exceeds maxMethods. Lower it when the type shrinks.
+var largeTypes = map[string]int{
+	// The recipes in docs/contributing.md add methods to these, so each has a few to spare.
+	"console.request":    210,
+	"console/api.Server": 152,
+	"directory.Service":  316,
+
+	"cmd/covey/internal/model.world": 135,
+	"delivery.Service":               103,
+	"directory.State":                172,
+	"imapd.session":                  139,
+	"node.Node":                      214,
+	"node/cluster.Links":             98,
+	"node/cluster.Member":            112,
+	"replica.group":                  102,
+	"replica.loop":                   91,
+	"storage.database":               165,
+	"storage.machine":                177,
+	"storage.memory":                 110,
+	"storage.shard":                  87,
+	"submission.Session":             92,
+	"test/chaos.cluster":             96,
+}
+
+// TestTypesAreSmall keeps subjects from collecting on one type.
+func TestTypesAreSmall(t *testing.T) {
 	methods := make(map[string]int)
-	eachGoFile(t, func(path string) {
-		if !strings.HasPrefix(path, "webmail/") || strings.HasSuffix(path, "_test.go") {
+	eachFunc(t, func(path string, fn *ast.FuncDecl) {
+		if fn.Recv == nil {
 			return
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
+		receiver := strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*")
+		receiver, _, _ = strings.Cut(receiver, "[")
+		name := filepath.Dir(path) + "." + receiver
+		switch {
+		case !strings.HasPrefix(path, "node/control/forward_"):
+			methods[name]++
+		case !isForwarder(fn):
+			t.Errorf("%s: %s must only pass its arguments to a service", path, fn.Name.Name)
+		}
+	})
+	for name, n := range methods {
+		limit := max(maxMethods, largeTypes[name])
+		if strings.HasPrefix(name, "webmail") {
+			limit = maxWebmailMethods
+		}
+		if n > limit {
+			t.Errorf("%s has %d methods, at most %d: give the new subject its own type", name, n, limit)
+		}
+	}
+	for name := range largeTypes {
+		if methods[name] <= maxMethods {
+			t.Errorf("remove %s from largeTypes", name)
+		}
+	}
+}
+
+// isForwarder reports whether an exported method consists of one call, s.service.Method(…), whose
+// arguments are exactly its own parameters.
+func isForwarder(fn *ast.FuncDecl) bool {
+	if !fn.Name.IsExported() || len(fn.Body.List) != 1 {
+		return false
+	}
+	var call string
+	switch stmt := fn.Body.List[0].(type) {
+	case *ast.ExprStmt:
+		call = types.ExprString(stmt.X)
+	case *ast.ReturnStmt:
+		if len(stmt.Results) == 1 {
+			call = types.ExprString(stmt.Results[0])
+		}
+	}
+	var params []string
+	for _, field := range fn.Type.Params.List {
+		for _, name := range field.Names {
+			params = append(params, name.Name)
+		}
+	}
+	method, unchanged := strings.CutSuffix(call, "("+strings.Join(params, ", ")+")")
+	return unchanged && serviceMethod.MatchString(method)
+}
+
+var serviceMethod = regexp.MustCompile(`^s\.\w+\.\w+$`)
+
+// TestAccountChangesRunTheirSteps keeps code from bypassing the list in node/control/lifecycle.go.
+func TestAccountChangesRunTheirSteps(t *testing.T) {
+	change := regexp.MustCompile(`^(Rename|Set|Retain|Remove|Revive)Account$`)
+	runsSteps := regexp.MustCompile(`^(directory|node/internal/(lifecycle|undelete))/`)
+	eachFunc(t, func(path string, fn *ast.FuncDecl) {
+		if runsSteps.MatchString(path) {
+			return
+		}
+		for n := range ast.Preorder(fn) {
+			sel, ok := n.(*ast.SelectorExpr)
+			if !ok || !change.MatchString(sel.Sel.Name) {
+				continue
+			}
+			owner := types.ExprString(sel.X)
+			isType := owner == "directory"
+			if !isType && !strings.HasSuffix(owner, ".Lifecycle") {
+				t.Errorf("%s: %s uses %s: call lifecycle.Service instead", path, fn.Name.Name, sel.Sel.Name)
+			}
+		}
+	})
+}
+
+// eachFunc calls visit for every function and method outside test files.
+func eachFunc(t *testing.T, visit func(path string, fn *ast.FuncDecl)) {
+	t.Helper()
+	eachGoFile(t, func(path string) {
+		if strings.HasSuffix(path, "_test.go") {
+			return
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, d := range file.Decls {
-			if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv != nil {
-				methods[filepath.Dir(path)+"."+strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*")]++
+			if fn, ok := d.(*ast.FuncDecl); ok {
+				visit(path, fn)
 			}
 		}
 	})
-	for name, n := range methods {
-		if n > maxMethods {
-			t.Errorf("%s has %d methods, at most %d", name, n, maxMethods)
-		}
-	}
 }
 
 func checkFuncs(t *testing.T, fset *token.FileSet, file *ast.File, path string, test bool) {

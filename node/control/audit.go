@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/settings"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/users"
 )
@@ -77,7 +78,7 @@ func (s *Server) audited(ctx context.Context, a access, call *auditCall, run fun
 		}
 	}
 	runCtx := ctx
-	if s.cfg.Directory.Level() >= directory.LevelAdmin && (a == changesDirectory || call.guard != 0) {
+	if feature.AuditLog.On(s.cfg.Directory.Level()) && (a == changesDirectory || call.guard != 0) {
 		runCtx = directory.WithActor(ctx, actor)
 	}
 	err := run(runCtx)

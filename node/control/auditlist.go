@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
 )
@@ -33,7 +34,7 @@ func (s *Server) searchAudit(ctx context.Context, r admin.AuditRequest, visible 
 		return page, covey.Errorf(covey.Invalid, "limit %d is out of range: the maximum is %d", r.Limit, maxAuditEntries)
 	}
 	_ = s.catchUp(ctx)
-	page.Off = s.cfg.Directory.Level() < directory.LevelAdmin
+	page.Off = !feature.AuditLog.On(s.cfg.Directory.Level())
 	if expired := time.Now().Add(-directory.AuditRetention); r.Since.Before(expired) {
 		r.Since = expired
 	}

@@ -20,7 +20,8 @@ func Message(err error) string {
 		return covey.BoundOf(err, "")
 	}
 	switch covey.KindOf(err) {
-	case covey.Invalid, covey.NotFound, covey.Exists, covey.Denied, covey.OverQuota, covey.TooBig, covey.Limit, covey.InUse, covey.Conflict, covey.Loop:
+	case covey.Invalid, covey.NotFound, covey.Exists, covey.Denied,
+		covey.OverQuota, covey.TooBig, covey.Limit, covey.InUse, covey.Conflict, covey.Loop:
 		text, _, _ := strings.Cut(err.Error(), "\n")
 		return commandAdvice.ReplaceAllString(text, "")
 	case covey.Unavailable:

@@ -32,7 +32,8 @@ func aliasOperations(svc *aliases.Service) []row {
 }
 
 func changeOwnSenders(ctx context.Context, d *scope, r admin.SendersRequest, op Operation[admin.SendersRequest, admin.Done]) (admin.Done, error) {
-	return changeOwnAlias(ctx, d, admin.Alias{Address: r.Address, Senders: r.Senders}, func(ctx context.Context, _ admin.Alias) (admin.Done, error) {
+	alias := admin.Alias{Address: r.Address, Senders: r.Senders}
+	return changeOwnAlias(ctx, d, alias, func(ctx context.Context, _ admin.Alias) (admin.Done, error) {
 		return op(ctx, r)
 	})
 }

@@ -227,7 +227,8 @@ func nameOf(r admin.Name) string { return r.Name }
 func ownPage[T any](ctx context.Context, d *scope, p admin.Page, op Operation[admin.Page, []T]) ([]T, error) {
 	local, only := naming.SplitListed(p.Prefix)
 	if only == "" && d.owns(local) {
-		local, only = "", local
+		only = local
+		local = ""
 	}
 	limit := naming.PageSize
 	if p.Limit > 0 {

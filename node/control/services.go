@@ -36,7 +36,7 @@ import (
 )
 
 // services has the service of each subject, in the order in which New creates them. A service can
-// use only those before it.
+// use only those before it, except through the lifecycle steps.
 type services struct {
 	peers       *peers.Client
 	view        *shardview.Service

@@ -257,7 +257,9 @@ func upgraded(t *testing.T) (c *Cluster, a, b *Node) {
 	})
 	c.Settle()
 	_, err := Run(t.Context(), a, ops.ClusterPair, admin.SwitchRequest{})
-	checkDenied(t, err, "upgrade all nodes")
+	if !admin.Temporary(err) || !strings.Contains(err.Error(), "finish the upgrade") {
+		t.Fatalf("got %v, want advice to finish the upgrade", err)
+	}
 	for _, n := range []*Node{b, a} {
 		n.Stop()
 		n.Level = 0

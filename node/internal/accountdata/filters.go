@@ -7,6 +7,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/rules"
@@ -16,8 +17,8 @@ import (
 // DisableFilters turns off an account's simple filters and its Sieve script. They must be read
 // first, so the shard's leader does the work.
 func (s *Service) DisableFilters(ctx context.Context, addr covey.Address) error {
-	if s.cfg.Directory.Level() < directory.LevelTeam {
-		return fmt.Errorf("turn off the filters: %w", account.ErrUpgrading)
+	if err := feature.DisableFilters.Require(s.cfg.Directory.Level()); err != nil {
+		return err
 	}
 	a, err := s.cfg.Directory.Lookup(ctx, addr)
 	if err != nil {
@@ -71,7 +72,7 @@ func (s *Service) DropFilterRecord(ctx context.Context, a directory.Account, key
 // EndLeaving turns off the reply of a disabled account that is about to be enabled. It would otherwise
 // return if the account were disabled for another reason.
 func (s *Service) EndLeaving(ctx context.Context, a directory.Account) error {
-	if s.cfg.Directory.Level() < directory.LevelPeople {
+	if !feature.Leaving.On(s.cfg.Directory.Level()) {
 		return nil
 	}
 	return s.DropFilterRecord(ctx, a, rules.LeavingKey)

@@ -8,6 +8,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/rules"
@@ -15,7 +16,7 @@ import (
 )
 
 // handOverFlag follows the account in a MethodDisableFilters request to ask for handOverHere. It is
-// sent only at directory.LevelOwners and above.
+// sent only if feature.HandOver is on.
 const handOverFlag = 1
 
 // HandOverShard has the leader of an account's shard call Config.HandOverOnLeader.
@@ -25,9 +26,9 @@ func (s *Service) HandOverShard(ctx context.Context, a directory.Account) error 
 	case err != nil:
 	case leader == s.cfg.Self:
 		err = s.handOverHere(ctx, a)
-	case s.cfg.Directory.Level() >= directory.LevelOwners:
+	case feature.HandOver.On(s.cfg.Directory.Level()):
 		_, err = s.cfg.Links.Call(ctx, leader, cluster.MethodDisableFilters, append(wire.AppendUint(nil, uint64(a.ID)), handOverFlag))
-	case s.cfg.Directory.Level() >= directory.LevelTeam: // the leader may be too old to do more than this
+	case feature.DisableFilters.On(s.cfg.Directory.Level()): // the leader may be too old to do more than this
 		err = s.DisableFilters(ctx, a.Address)
 		if err == nil {
 			err = s.DropFilterRecord(ctx, a, rules.VacationKey)
@@ -41,7 +42,7 @@ func (s *Service) HandOverShard(ctx context.Context, a directory.Account) error 
 
 // EndVacation turns off the vacation reply, and forgets the replies that are pending or were sent.
 func (s *Service) EndVacation(ctx context.Context, a directory.Account) error {
-	if s.cfg.Directory.Level() < directory.LevelFilters {
+	if !feature.Filters.On(s.cfg.Directory.Level()) {
 		return nil
 	}
 	user := s.user(a)
@@ -61,7 +62,7 @@ func (s *Service) EndVacation(ctx context.Context, a directory.Account) error {
 
 // EndFilters turns off the filters and the Sieve script. It needs a replica of the account's shard.
 func (s *Service) EndFilters(ctx context.Context, a directory.Account) error {
-	if s.cfg.Directory.Level() < directory.LevelFilters {
+	if !feature.Filters.On(s.cfg.Directory.Level()) {
 		return nil
 	}
 	user := s.user(a)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/cluster"
 )
@@ -23,8 +24,8 @@ const (
 // reviewTimeout limits how long a change to an account waits for its shard.
 const reviewTimeout = 5 * time.Second
 
-// reviewOnly, as the account in a MethodDrop request, asks for reviewHere. It is sent only at
-// directory.LevelBackup and above.
+// reviewOnly, as the account in a MethodDrop request, asks for reviewHere. It is sent only if
+// feature.ScheduledMailReview is on.
 const reviewOnly = 0
 
 // ReviewScheduled has a shard's leader review its scheduled messages after an account has changed. A
@@ -50,7 +51,7 @@ func (s *Service) RequestReview(ctx context.Context, shard covey.ShardID) error 
 	case err != nil:
 	case leader == s.cfg.Self:
 		err = s.reviewHere(ctx, shard)
-	case s.cfg.Directory.Level() >= directory.LevelBackup:
+	case feature.ScheduledMailReview.On(s.cfg.Directory.Level()):
 		_, err = s.cfg.Links.Call(ctx, leader, cluster.MethodDrop, wire.AppendUint(wire.AppendUint(nil, uint64(shard)), reviewOnly))
 	}
 	return err
@@ -59,7 +60,7 @@ func (s *Service) RequestReview(ctx context.Context, shard covey.ShardID) error 
 // NoteDisabled lets the messages go that were due before an account was disabled. If it fails, they are
 // held like the others.
 func (s *Service) NoteDisabled(ctx context.Context, a directory.Account, at time.Time) {
-	if s.cfg.Directory.Level() < directory.LevelOwners {
+	if !feature.HandOver.On(s.cfg.Directory.Level()) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
@@ -103,7 +104,7 @@ func (s *Service) reviewDue(ctx context.Context, last map[covey.ShardID]review) 
 	_, shards := s.cfg.Directory.Cluster()
 	for shard := covey.ShardID(1); shard <= covey.ShardID(shards); shard++ {
 		start := time.Now()
-		shardErr := error(nil)
+		var shardErr error
 		leader, _ := s.cfg.Table.Known(shard)
 		switch {
 		case leader != s.cfg.Self:

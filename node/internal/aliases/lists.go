@@ -32,7 +32,12 @@ func (s *Service) editAlias(ctx context.Context, r admin.Alias, edit directory.A
 	if err != nil {
 		return err
 	}
-	for option, on := range map[directory.AliasOptions]*bool{directory.List: r.List, directory.MembersOnly: r.MembersOnly, directory.NamedSenders: r.NamedSenders} {
+	options := map[directory.AliasOptions]*bool{
+		directory.List:         r.List,
+		directory.MembersOnly:  r.MembersOnly,
+		directory.NamedSenders: r.NamedSenders,
+	}
+	for option, on := range options {
 		if on != nil && *on {
 			c.Set |= option
 		} else if on != nil {
@@ -57,8 +62,8 @@ func (s *Service) editAlias(ctx context.Context, r admin.Alias, edit directory.A
 func (s *Service) setEveryone(c *directory.EditAlias, on bool) {
 	everyone := covey.Address{Domain: c.Address.Domain}
 	keepsTargets := c.Edit == directory.ReplaceTargets && len(c.Targets) == 0
-	current, _ := s.cfg.Directory.Alias(c.Address)
-	switch { // the change reports an unknown alias
+	current, _ := s.cfg.Directory.Alias(c.Address) // the change reports an unknown alias
+	switch {
 	case on && keepsTargets:
 		c.Edit = directory.AddTargets
 		c.Targets = []covey.Address{everyone}
@@ -134,7 +139,8 @@ func (s *Service) AliasMembers(ctx context.Context, r admin.MembersRequest) (pag
 	}
 	list = slices.DeleteFunc(list, func(m directory.Member) bool { return m.Address.String() <= r.After })
 	if len(list) > r.Limit {
-		list, page.Next = list[:r.Limit], list[r.Limit-1].Address.String()
+		list = list[:r.Limit]
+		page.Next = list[r.Limit-1].Address.String()
 	}
 	for _, m := range list {
 		name, err := dir.MemberName(m)

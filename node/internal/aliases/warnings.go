@@ -37,10 +37,12 @@ func (s *Service) ShowAlias(ctx context.Context, name string) (admin.Alias, erro
 			shown.Warnings = append(shown.Warnings, text)
 		}
 		if s.cfg.Directory.OutsideInUse() {
-			shown.Warnings = append(shown.Warnings, "accounts that exist only in LDAP or SQL are not on this list until they first log in or receive mail at their own address")
+			shown.Warnings = append(shown.Warnings, "accounts that exist only in LDAP or SQL are not on this list until they first "+
+				"log in or receive mail at their own address")
 		}
 	}
-	if a.Options&directory.NamedSenders != 0 && !slices.ContainsFunc(shown.Senders, func(sender string) bool { return !slices.Contains(shown.MissingSenders, sender) }) {
+	canPost := func(sender string) bool { return !slices.Contains(shown.MissingSenders, sender) }
+	if a.Options&directory.NamedSenders != 0 && !slices.ContainsFunc(shown.Senders, canPost) {
 		shown.Warnings = append(shown.Warnings, "nobody can post to this list, because it is limited to named senders and has none")
 	}
 	return shown, err
@@ -95,10 +97,11 @@ func (s *Service) nestingWarnings(ctx context.Context, a directory.Alias) (warni
 		return warnings, nil
 	}
 	outer, err := dir.LeadingTo(a.Address)
-	warn("this list is part of %s; anyone who may post there reaches it too, even without being a member", slices.DeleteFunc(outer, func(addr covey.Address) bool {
+	restricted := slices.DeleteFunc(outer, func(addr covey.Address) bool {
 		other, _ := dir.Alias(addr)
 		return other.Options&(directory.MembersOnly|directory.NamedSenders) == 0
-	}))
+	})
+	warn("this list is part of %s; anyone who may post there reaches it too, even without being a member", restricted)
 	return warnings, err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/queues"
 	"github.com/covey-mail/covey/node/internal/sendlimit"
@@ -145,7 +146,7 @@ func (s *Service) endHold(ctx context.Context, name string, change admin.Outgoin
 // ResetSending keeps an account's hold, counts and limits from passing to the next user of its address.
 func (s *Service) ResetSending(ctx context.Context, a directory.Account) error {
 	d := s.cfg.Directory
-	if d.Level() < directory.LevelProtection {
+	if !feature.SendLimits.On(d.Level()) {
 		return nil
 	}
 	if _, err := s.keepHeld(ctx, a, time.Now()); err != nil {
@@ -164,8 +165,9 @@ func (s *Service) ResetSending(ctx context.Context, a directory.Account) error {
 
 // AddStatus reports accounts on hold, and limits that are off because of an upgrade.
 func (s *Service) AddStatus(_ context.Context, status *admin.Status) {
-	if _, decided := s.cfg.Directory.ClusterSendLimits(); !decided && s.cfg.Directory.Level() >= directory.LevelProtection {
-		status.SendingAdvice = "sending limits are off; to hold the mail of compromised accounts, run `covey cluster set --hourly-send-limit default --daily-send-limit default --bounce-limit default`"
+	if _, decided := s.cfg.Directory.ClusterSendLimits(); !decided && feature.SendLimits.On(s.cfg.Directory.Level()) {
+		status.SendingAdvice = "sending limits are off; to hold the mail of compromised accounts, " +
+			"run `covey cluster set --hourly-send-limit default --daily-send-limit default --bounce-limit default`"
 	}
 	held := s.heldAccounts()
 	if len(held) == 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
@@ -72,9 +73,8 @@ func copyFolder(a covey.Address) string {
 func (s *Service) checkLeave(ctx context.Context, a directory.Account, r admin.LeaveRequest) (colleague directory.Account, err error) {
 	replies := r.Reply != nil && strings.TrimSpace(*r.Reply) != ""
 	switch {
-	case (replies || r.CopyTo != "") && s.cfg.Directory.Level() < directory.LevelPeople:
-		return colleague, covey.Errorf(covey.Unavailable, "%w",
-			covey.Bound("some nodes run an older version of Covey; upgrade them before you copy mail or set a reply"))
+	case (replies || r.CopyTo != "") && !feature.Leaving.On(s.cfg.Directory.Level()):
+		return colleague, feature.Leaving.Err()
 	case r.Remove && r.CopyTo == "":
 		return colleague, covey.Errorf(covey.Invalid,
 			"the account is removed only once its mail is copied, so name a colleague; to remove it without a copy, run `covey user remove`")

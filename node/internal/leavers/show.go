@@ -143,7 +143,9 @@ func (s *Service) leavingReply(ctx context.Context, a directory.Account) (text s
 }
 
 // copyStates is indexed by directory.CopyState.
-var copyStates = []admin.CopyState{admin.CopyWaiting, admin.CopyComparing, admin.CopyCopying, admin.CopyVerified, admin.CopyRemoved, admin.CopyFailed}
+var copyStates = []admin.CopyState{
+	admin.CopyWaiting, admin.CopyComparing, admin.CopyCopying, admin.CopyVerified, admin.CopyRemoved, admin.CopyFailed,
+}
 
 // MailCopy describes the copy of an account's mail. With id:N, it also works after the account is gone.
 func (s *Service) MailCopy(ctx context.Context, name string) (admin.MailCopy, error) {

@@ -66,12 +66,15 @@ func (l LeaveLookups) orphanedAliases(r admin.LeaveRequest) (warnings []string) 
 			continue
 		}
 		if name, ok := strings.CutSuffix(s.Detail, " (reaches nobody else)"); ok {
-			warnings = append(warnings, fmt.Sprintf("alias %s reaches only %s, so its mail is rejected after the removal; to hand it over, run `covey alias set %[1]s %[3]s`",
+			warnings = append(warnings, fmt.Sprintf(
+				"alias %s reaches only %s, so its mail is rejected after the removal; to hand it over, run `covey alias set %[1]s %[3]s`",
 				name, leaver, r.CopyTo))
 		} else if name, ok := strings.CutSuffix(s.Detail, " (named sender)"); ok {
 			a, err := l.Alias(admin.Name{Name: name})
-			if err == nil && !slices.ContainsFunc(a.Senders, func(sender string) bool { return sender != leaver && !slices.Contains(a.MissingSenders, sender) }) {
-				warnings = append(warnings, fmt.Sprintf("only %s can post to %s, so its mail is rejected after the removal; to hand it over, run `covey alias senders add %[2]s %[3]s`",
+			remains := func(sender string) bool { return sender != leaver && !slices.Contains(a.MissingSenders, sender) }
+			if err == nil && !slices.ContainsFunc(a.Senders, remains) {
+				warnings = append(warnings, fmt.Sprintf(
+					"only %s can post to %s, so its mail is rejected after the removal; to hand it over, run `covey alias senders add %[2]s %[3]s`",
 					leaver, name, r.CopyTo))
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/logon/history"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/peers"
@@ -54,7 +55,12 @@ func (s *Service) Sessions(ctx context.Context, r admin.SessionsRequest) (admin.
 	result.Silent = silent
 	for id, logins := range nodes {
 		result.More = result.More || logins.More
-		for to, list := range map[*[]admin.Logon][]history.Logon{&result.Open: logins.Open, &result.Past: logins.Past, &result.Failed: logins.Failed} {
+		lists := map[*[]admin.Logon][]history.Logon{
+			&result.Open:   logins.Open,
+			&result.Past:   logins.Past,
+			&result.Failed: logins.Failed,
+		}
+		for to, list := range lists {
 			for i := range list {
 				*to = append(*to, describeLogin(id, names[id], &list[i]))
 			}
@@ -124,7 +130,7 @@ func (s *Service) Logout(ctx context.Context, name string) error {
 // EndBrowserSessions deletes an account's webmail sessions. They are stored in the account's shard,
 // so unlike other sessions they survive a node restart.
 func (s *Service) EndBrowserSessions(ctx context.Context, addr covey.Address) error {
-	if s.cfg.Directory.Level() < directory.LevelRecords {
+	if !feature.Webmail.On(s.cfg.Directory.Level()) {
 		return nil // this cluster level has no stored sessions
 	}
 	a, err := s.cfg.Directory.Lookup(ctx, addr)

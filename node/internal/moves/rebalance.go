@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
@@ -61,9 +62,8 @@ func (s *Service) checkRebalance(ctx context.Context) error {
 	if err := s.cfg.CatchUp(ctx); err != nil {
 		return err
 	}
-	if s.cfg.Directory.Level() < directory.LevelGrow {
-		return covey.Errorf(covey.Unavailable,
-			"accounts cannot be moved while some nodes run an older version of Covey; upgrade them first")
+	if err := feature.AccountMoves.Require(s.cfg.Directory.Level()); err != nil {
+		return err
 	}
 	if lost := s.cfg.Directory.LostShards(); len(lost) > 0 {
 		return covey.Errorf(covey.Unavailable, "no replica of %s survived: see covey status", cluster.ShardList(lost))

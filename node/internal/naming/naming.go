@@ -66,7 +66,8 @@ func MatchesAddress(pattern, address, ascii string) bool {
 		return maillog.Fold(pattern) == maillog.Fold(address)
 	}
 	pattern = strings.TrimPrefix(pattern, "@") // accept the catch-all syntax, @domain
-	return address != "" && strings.HasSuffix(maillog.Fold(address), maillog.Fold("@"+pattern)) || ascii != "" && strings.EqualFold(pattern, ascii)
+	inDomain := address != "" && strings.HasSuffix(maillog.Fold(address), maillog.Fold("@"+pattern))
+	return inDomain || ascii != "" && strings.EqualFold(pattern, ascii)
 }
 
 // roleNames is indexed by directory.Role.

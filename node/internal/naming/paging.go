@@ -16,7 +16,8 @@ const PageSize = 1000
 func DirectoryPage(dir *directory.Service, p admin.Page) (directory.Page, error) {
 	local, domain := SplitListed(p.Prefix)
 	if domain == "" && dir.Local(local) {
-		local, domain = "", local
+		domain = local
+		local = ""
 	}
 	page := directory.Page{Domain: domain, Prefix: local, Limit: PageSize}
 	if p.Limit > 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
@@ -137,7 +138,7 @@ func describeQueued(id covey.ShardID, w *delivery.Waiting) admin.Queued {
 // fetchQueues queries every other node for the queues of the shards that it leads.
 func (s *Service) fetchQueues(ctx context.Context, limit int) []queueReport {
 	return slices.Collect(maps.Values(peers.QueryOthers(ctx, s.cfg.Peers, func(ctx context.Context, m directory.Node) (queueReport, error) {
-		if m.Level < directory.LevelQueues {
+		if !feature.LocalQueue.On(m.Level) {
 			return queueReport{}, peers.ErrSkipped
 		}
 		return peers.Fetch[queueReport](ctx, s.cfg.Peers, m.ID, cluster.MethodQueue, wire.AppendUint(nil, uint64(limit)))

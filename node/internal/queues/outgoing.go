@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
 	"github.com/covey-mail/covey/storage"
@@ -30,7 +30,7 @@ func (s *Service) OutgoingPage(ctx context.Context, r admin.OutgoingRequest) (pa
 	if r.Shard < 1 || r.Shard > s.cfg.Directory.Shards() {
 		return page, covey.Errorf(covey.Invalid, "shard %d is out of range: expected 1 to %d", r.Shard, s.cfg.Directory.Shards())
 	}
-	if s.cfg.Directory.Level() < directory.LevelOutgoing { // some nodes cannot send mail yet, so the queue is empty
+	if !feature.OutboundMail.On(s.cfg.Directory.Level()) { // some nodes cannot send mail yet, so the queue is empty
 		return admin.OutgoingPage{Messages: []admin.Outgoing{}}, checkOutgoing(&r)
 	}
 	if r.Account != "" {
@@ -38,8 +38,8 @@ func (s *Service) OutgoingPage(ctx context.Context, r admin.OutgoingRequest) (pa
 			return page, err
 		}
 	}
-	if r.Author != 0 && s.cfg.Directory.Level() < directory.LevelProtection { // an older leader would ignore the filter
-		return page, covey.Errorf(covey.Unavailable, "some nodes run an older version of Covey; upgrade them first")
+	if r.Author != 0 && !feature.QueueByAuthor.On(s.cfg.Directory.Level()) { // an older leader would ignore the filter
+		return page, feature.QueueByAuthor.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, outgoingTimeout)
 	defer cancel()

@@ -52,14 +52,17 @@ func outgoingSize(m *storage.OutgoingMessage) int {
 
 // matchingRecipients returns the recipients of m that r selects, or nil if r does not select m.
 func matchingRecipients(r *admin.OutgoingRequest, m *storage.OutgoingMessage) (list []storage.OutgoingRecipient) {
-	if m.Time.Before(r.Since) || !r.Until.IsZero() && !m.Time.Before(r.Until) ||
-		len(r.Deliveries) > 0 && !slices.Contains(r.Deliveries, m.ID.String()) ||
-		r.From != "" && !naming.MatchesAddress(r.From, m.Sender, "") || keepsHold(r, m) {
+	otherTime := m.Time.Before(r.Since) || !r.Until.IsZero() && !m.Time.Before(r.Until)
+	otherDelivery := len(r.Deliveries) > 0 && !slices.Contains(r.Deliveries, m.ID.String())
+	otherSender := r.From != "" && !naming.MatchesAddress(r.From, m.Sender, "")
+	if otherTime || otherDelivery || otherSender || keepsHold(r, m) {
 		return nil
 	}
 	for _, rcpt := range m.Recipients {
 		finished := rcpt.State == storage.Delivered || rcpt.State == storage.Done
-		if (r.All || !finished) && (len(r.Domains) == 0 || belongsTo(r.Domains, m, &rcpt)) && (r.To == "" || naming.MatchesAddress(r.To, rcpt.Address, rcpt.Domain)) {
+		inDomains := len(r.Domains) == 0 || belongsTo(r.Domains, m, &rcpt)
+		addressed := r.To == "" || naming.MatchesAddress(r.To, rcpt.Address, rcpt.Domain)
+		if (r.All || !finished) && inDomains && addressed {
 			list = append(list, rcpt)
 		}
 	}

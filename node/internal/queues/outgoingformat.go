@@ -71,7 +71,10 @@ func (s *Service) explainDelays(m *admin.Outgoing, recalled bool) {
 		to := &m.Recipients[i]
 		if recalled {
 			to.Reply = "deleted by the sender: it will not be sent"
-		} else if node, err := covey.ParseNodeID(to.Node); err == nil && to.State == "sending" && s.cfg.Links.KnownDead(node) {
+			continue
+		}
+		node, err := covey.ParseNodeID(to.Node)
+		if err == nil && to.State == "sending" && s.cfg.Links.KnownDead(node) {
 			to.Reply = "node " + to.Node + " is down: restart it, run `covey queue retry`, or wait up to 20 minutes for another node to take over"
 		}
 	}

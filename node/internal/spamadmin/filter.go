@@ -7,6 +7,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound/spam"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -47,7 +48,7 @@ func (s *Service) filterAdvice(st spam.Status) string {
 	const train = "run `covey spam train --all`"
 	automatic, _ := s.cfg.Directory.SpamAutolearn()
 	switch {
-	case s.cfg.Directory.Level() < directory.LevelProtection:
+	case !feature.SpamAutolearn.On(s.cfg.Directory.Level()):
 		return "finish the upgrade, and " + train
 	case st.Lessons[spam.Spam] < spam.MinLessons:
 		return "ask users to move spam to Junk, or " + train + " if their Junk folders have some"

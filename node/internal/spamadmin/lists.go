@@ -26,10 +26,15 @@ func (s *Service) JunkEntries(ctx context.Context, name string) ([]admin.JunkEnt
 	var settings junk.Settings
 	if name == "" {
 		settings.Operator = s.cfg.Junk.ClusterEntries()
-	} else if a, err := s.junkAccount(ctx, name); err != nil {
-		return nil, err
-	} else if settings, err = s.cfg.Junk.Settings(ctx, a); err != nil {
-		return nil, err
+	} else {
+		a, err := s.junkAccount(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		settings, err = s.cfg.Junk.Settings(ctx, a)
+		if err != nil {
+			return nil, err
+		}
 	}
 	list := []admin.JunkEntry{}
 	for _, e := range settings.Operator {

@@ -3,7 +3,7 @@ package spamadmin
 import (
 	"context"
 
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -31,7 +31,7 @@ func (s *Service) junkStatus() *admin.JunkStatus {
 	if !status.Expiry {
 		status.Advice += " --junk-expiry on"
 	}
-	if s.cfg.Directory.Level() < directory.LevelInbound {
+	if !feature.SpamFilter.On(s.cfg.Directory.Level()) {
 		status.Advice += "` once all nodes run this version"
 	} else {
 		status.Advice += "` when you are ready"

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/node/stats"
@@ -23,7 +24,7 @@ func (s *Service) History(ctx context.Context, r admin.HistoryRequest) (admin.Hi
 		if m.ID == s.cfg.Self {
 			return s.serveStats(ctx, r)
 		}
-		if m.Level < directory.LevelAdmin || s.cfg.Links.KnownDead(m.ID) {
+		if !feature.MetricsHistory.On(m.Level) || s.cfg.Links.KnownDead(m.ID) {
 			return nil, peers.ErrSkipped
 		}
 		return statsMethod.Call(ctx, s.cfg.Peers, m.ID, r)

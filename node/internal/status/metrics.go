@@ -23,7 +23,9 @@ func (s *Service) Collectors() []prometheus.Collector {
 			func(r *admin.Redundancy) int { return r.Copies }),
 		gauge("covey_node_failures_tolerated", "Further nodes that can fail while all mail stays available, as far as this node knows.",
 			func(r *admin.Redundancy) int { return r.Failures }),
-		gauge("covey_shards_under_replicated", "Mailbox shards with fewer up-to-date replicas than configured, as far as this node knows; 0 in a cluster of one node, and in a pair that is in sync.",
+		gauge("covey_shards_under_replicated",
+			"Mailbox shards with fewer up-to-date replicas than configured, as far as this node knows; "+
+				"0 in a cluster of one node, and in a pair that is in sync.",
 			func(r *admin.Redundancy) int { return len(r.Short) }),
 	}
 }

@@ -25,7 +25,8 @@ func (s *Service) addRecoveryStatus(status *admin.Status) {
 			"the accounts there get temporary errors until each shard's leader has done that", cluster.ShardList(status.Renewing)))
 	}
 	remedy := "run covey cluster recover"
-	siteLost := slices.Contains(dir.Standbys().Permanent, s.cfg.Self) && !slices.ContainsFunc(s.cfg.View.RegularNodes(), s.cfg.Links.Connected)
+	permanentStandby := slices.Contains(dir.Standbys().Permanent, s.cfg.Self)
+	siteLost := permanentStandby && !slices.ContainsFunc(s.cfg.View.RegularNodes(), s.cfg.Links.Connected)
 	if siteLost {
 		remedy = "switch them off and run covey cluster takeover on this node"
 	}

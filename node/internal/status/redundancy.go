@@ -35,14 +35,16 @@ func countCopies(shards []admin.Shard, up map[string]bool, replicas int) *admin.
 			if p.Learner {
 				continue
 			}
-			current := !p.Silent && !p.Copying && !p.Stopped && p.Behind == nil && !slices.Contains(sh.Differ, p.Node) && !slices.Contains(sh.Restoring, p.Node)
+			keepsUp := !p.Silent && !p.Copying && !p.Stopped && p.Behind == nil
+			current := keepsUp && !slices.Contains(sh.Differ, p.Node) && !slices.Contains(sh.Restoring, p.Node)
 			voters++
 			if current && up[p.Node] {
 				copies++
 			}
 		}
 		// The directory holds no mail, but no mail is available for long without its quorum.
-		r.Failures = min(r.Failures, max(0, copies-(voters/2+1)))
+		quorum := voters/2 + 1
+		r.Failures = min(r.Failures, max(0, copies-quorum))
 		if sh.ID == covey.DirectoryShard {
 			continue
 		}
@@ -64,7 +66,8 @@ func countPairCopies(r *admin.Redundancy, shards []admin.Shard, pair pairView, s
 	r.Short = nil
 	sb := describeStandby(pair.Standby, shards, pair)
 	// The report leaves out the shards that the main node does not lead yet. During a conversion, it lacks them.
-	switching := pair.Switching && pair.report.InSync && sb.Incomplete == 0 && describeStandby(pair.Main, shards, pair).Incomplete == 0
+	bothComplete := sb.Incomplete == 0 && describeStandby(pair.Main, shards, pair).Incomplete == 0
+	switching := pair.Switching && pair.report.InSync && bothComplete
 	switch {
 	case !pair.current:
 		r.Copies = 0

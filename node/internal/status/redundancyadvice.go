@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 )
@@ -46,7 +47,7 @@ func (s *Service) explainShort(r *admin.Redundancy) admin.Finding {
 // pairAdvice is the fix for a cluster of two nodes that is not a pair.
 func (s *Service) pairAdvice() string {
 	fix := "run `covey cluster pair` to keep a copy of all mail on each node"
-	if s.cfg.Directory.Level() < directory.LevelStandby {
+	if !feature.Standbys.On(s.cfg.Directory.Level()) {
 		fix = "upgrade both nodes to this version, then " + fix
 	}
 	return fix + ", or add a third node, or accept one copy with `covey cluster set --replicas 1`"

@@ -168,7 +168,8 @@ func explainStandby(p admin.Peer, main string, now time.Time) (f admin.Finding, 
 		f.Code = admin.CodeMainDown
 		f.Status = admin.FindingProblem
 		f.Message = fmt.Sprintf("the main node %s does not respond, and standby %s is %s", main, name, sb.Summary(now))
-		f.Fix = "start the main node, or if it is lost, switch it off and run `covey cluster takeover` on the standby; a main node with an empty disk counts as lost"
+		f.Fix = "start the main node, or if it is lost, switch it off and run `covey cluster takeover` on the standby; " +
+			"a main node with an empty disk counts as lost"
 	case sb.Silent:
 		f.Fix = "start it, or check the network between the nodes"
 	case p.DiskFull:

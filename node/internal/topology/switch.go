@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/bytesize"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/peers"
@@ -158,8 +159,8 @@ func (s *Service) FormPair(ctx context.Context, r admin.SwitchRequest) (admin.Sw
 	case len(nodes) != 2:
 		return admin.Switch{}, covey.Errorf(covey.Denied,
 			"a pair needs exactly two nodes, not counting permanent standbys; the cluster has %d", len(nodes))
-	case s.cfg.Directory.Level() < directory.LevelStandby:
-		return admin.Switch{}, covey.Errorf(covey.Denied, "a node runs a version without standbys: upgrade all nodes first")
+	case !feature.Standbys.On(s.cfg.Directory.Level()):
+		return admin.Switch{}, feature.Standbys.Err()
 	}
 	main := s.cfg.Self
 	if r.Main != "" {

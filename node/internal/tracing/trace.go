@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
@@ -38,9 +39,8 @@ func (s *Service) Trace(ctx context.Context, r admin.TraceRequest) (admin.TraceA
 		q.Also = s.aliasNames(r.Name)
 	}
 	if domain := tracedDomain(r.Name); domain != "" {
-		if s.cfg.Directory.Level() < directory.LevelPeople { // an older node would report no mail
-			return admin.TraceAnswer{}, covey.Errorf(covey.Unavailable, "%w",
-				covey.Bound("cannot trace a whole domain: some nodes run an older version of Covey; upgrade them first"))
+		if err := feature.DomainTrace.Require(s.cfg.Directory.Level()); err != nil { // an older node would report no mail
+			return admin.TraceAnswer{}, err
 		}
 		q.Also = s.domainNames(domain, r.Domains)
 	}
@@ -89,7 +89,11 @@ func (s *Service) domainNames(domain string, visible []string) []string {
 
 // isFilterEvent reports whether an event says what a recipient's script or filters did.
 func isFilterEvent(event string) bool {
-	return slices.Contains([]string{fixedtext.Filed, fixedtext.Discarded, fixedtext.Redirected, fixedtext.ScriptRejected, fixedtext.ScriptFailed}, event)
+	switch event {
+	case fixedtext.Filed, fixedtext.Discarded, fixedtext.Redirected, fixedtext.ScriptRejected, fixedtext.ScriptFailed:
+		return true
+	}
+	return false
 }
 
 // dropRepeatedDecisions keeps only the first of identical decisions about spam or by filters. A

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/storage"
@@ -17,12 +17,10 @@ import (
 // by the new one.
 const transferTimeout = 20 * time.Second
 
-const unfinishedUpgrade = "this command needs every node to run this version of Covey; finish the upgrade first (see `covey status`)"
-
 // Transfer is a transfer.CallFunc. It passes a request to the shard's leader.
 func (s *Service) Transfer(ctx context.Context, shard covey.ShardID, request []byte) ([]byte, error) {
-	if s.cfg.Directory.Level() < directory.LevelBackup || !levelAllows(s.cfg.Directory.Level(), request) {
-		return nil, covey.Errorf(covey.Denied, unfinishedUpgrade)
+	if !feature.Transfer.On(s.cfg.Directory.Level()) || !levelAllows(s.cfg.Directory.Level(), request) {
+		return nil, feature.Transfer.Denied() // transfer.Client would retry Unavailable
 	}
 	_, shards := s.cfg.Directory.Cluster()
 	if shard == covey.DirectoryShard || uint32(shard) > shards {
@@ -45,11 +43,11 @@ func (s *Service) Transfer(ctx context.Context, shard covey.ShardID, request []b
 func levelAllows(level uint32, request []byte) bool {
 	firstUnknown := storage.SnoozeRecord
 	switch {
-	case level >= directory.LevelPeople:
+	case feature.Snooze.On(level):
 		return true
-	case level < directory.LevelInbound:
+	case !feature.SpamFilter.On(level):
 		firstUnknown = storage.LessonRecord
-	case level < directory.LevelTeam:
+	case !feature.Sieve.On(level):
 		firstUnknown = storage.ScriptRecord
 	}
 	return !slices.ContainsFunc(transfer.RecordKinds(request), func(k storage.RecordKind) bool { return k >= firstUnknown })
@@ -69,7 +67,7 @@ func (s *Service) serveTransfer(ctx context.Context, _ covey.NodeID, req []byte)
 	// may also be about to learn that the level has been raised.
 	request := r.Raw(r.Len())
 	if !levelAllows(s.cfg.Directory.Level(), request) {
-		return nil, covey.Errorf(covey.Unavailable, unfinishedUpgrade)
+		return nil, feature.Transfer.Err()
 	}
 	return s.server.Serve(ctx, covey.ShardID(shard), request)
 }

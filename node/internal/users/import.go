@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/internal/credential"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -70,7 +71,13 @@ func checkImport(r admin.ImportRequest) error {
 	if len(r.Lines) > maxImportLines {
 		return covey.Errorf(covey.TooBig, "cannot import %d lines in one request: the limit is %d", len(r.Lines), maxImportLines)
 	}
-	for field, n := range map[string]int{"quotas": len(r.Quotas), "names": len(r.Names), "no_password flags": len(r.NoPassword), "disabled flags": len(r.Disabled)} {
+	lengths := map[string]int{
+		"quotas":            len(r.Quotas),
+		"names":             len(r.Names),
+		"no_password flags": len(r.NoPassword),
+		"disabled flags":    len(r.Disabled),
+	}
+	for field, n := range lengths {
 		if n != 0 && n != len(r.Lines) {
 			return covey.Errorf(covey.Invalid, "import of %d lines with %d %s", len(r.Lines), n, field)
 		}
@@ -257,7 +264,7 @@ func (s *Service) importNames(ctx context.Context, r admin.ImportRequest, failed
 			names = append(names, directory.Name{Address: addr, Name: name})
 		}
 	}
-	if s.cfg.Directory.Level() < directory.LevelBackup {
+	if !feature.DisplayNameImport.On(s.cfg.Directory.Level()) {
 		res.NamesSkipped = len(names)
 		return nil
 	}
@@ -287,7 +294,7 @@ func byQuota(r admin.ImportRequest) map[int64][]string {
 	return groups
 }
 
-// handOverImported is HandOverIfWithdrawn for the lines of an import. It does not query the source,
+// handOverImported is Lifecycle.HandOverIfWithdrawn for the lines of an import. It does not query the source,
 // which would slow down the import of all of its accounts.
 func (s *Service) handOverImported(ctx context.Context, lines []string) error {
 	for _, line := range lines {

@@ -70,9 +70,11 @@ func (s *Service) Shares(ctx context.Context, name string) ([]admin.Share, error
 	var shares []directory.Share
 	if name == "" {
 		shares = dir.Shares()
-	} else if a, err := s.Account(ctx, name); err != nil {
-		return nil, err
 	} else {
+		a, err := s.Account(ctx, name)
+		if err != nil {
+			return nil, err
+		}
 		shares = append(dir.SharesOf(a.ID), dir.SharedWith(a.ID)...)
 	}
 	list := []admin.Share{}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -77,7 +78,7 @@ func (s *Service) UpdateUser(ctx context.Context, r admin.UserRequest) (admin.Us
 	}
 	if r.Migrating != nil {
 		c, err := s.cfg.Directory.Credentials(ctx, addr) // also finds accounts that so far exist only in the account database
-		if err == nil && (c.Migrating || *r.Migrating || s.cfg.Directory.Level() >= directory.LevelBackup) {
+		if err == nil && (c.Migrating || *r.Migrating || feature.MigratingAccounts.On(s.cfg.Directory.Level())) {
 			_, err = s.cfg.Directory.SetMigrating(ctx, directory.SetMigrating{Account: c.ID, Migrating: *r.Migrating})
 		}
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -32,7 +33,7 @@ type folderUpdate struct {
 // add adds a new or modified message. UIDs must ascend.
 func (u *folderUpdate) add(ctx context.Context, m *storage.Message) error {
 	u.batch = append(u.batch, Message{UID: m.UID, Flags: m.Flags, Date: m.Date, Prefix: m.Prefix, UIDL: m.UIDL, Origin: m.Origin, Body: Body{ID: m.Body}})
-	if len(u.batch) < batchMessages {
+	if len(u.batch) < pagesize.Of(batchMessages) {
 		return nil
 	}
 	return u.mergeBatch(ctx)

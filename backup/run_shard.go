@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -194,7 +195,8 @@ func (s *shardRun) copyAccounts(ctx context.Context) error {
 				return err
 			}
 		}
-		if t.batch = append(t.batch, f); len(t.batch) == 1024 {
+		t.batch = append(t.batch, f)
+		if len(t.batch) == pagesize.Of(1024) {
 			return t.copyBatch(ctx)
 		}
 		return nil

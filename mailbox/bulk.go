@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
@@ -72,7 +73,7 @@ type bulkChange struct {
 func (s *bulkChange) forEachBatch(ctx context.Context, uids []storage.UIDRange, cmd func([]storage.UIDRange) storage.Command) error {
 	for first := true; first || len(uids) > 0; first = false {
 		var batch []storage.UIDRange
-		batch, uids = storage.Take(uids, batchSize)
+		batch, uids = storage.Take(uids, pagesize.Of(batchSize))
 		if err := s.do(ctx, cmd(batch)); err != nil {
 			return err
 		}
@@ -118,7 +119,7 @@ func (s *bulkChange) empty(ctx context.Context, r storage.Reader, box storage.Ma
 	_, uids, _, err := r.View(s.a.id, box.ID)
 	for err == nil && len(uids) > 0 {
 		var batch []storage.UIDRange
-		batch, uids = storage.Take(uids, batchSize)
+		batch, uids = storage.Take(uids, pagesize.Of(batchSize))
 		if current, err := r.Mailbox(s.a.id, box.Name); err != nil || current.ID != box.ID {
 			return covey.Errorf(covey.Conflict, "mailbox %q was renamed or deleted", box.Name)
 		}
@@ -134,7 +135,7 @@ func (s *bulkChange) undo(ctx context.Context) error {
 	for rest := s.total.Placed; len(rest) > 0; {
 		box, n := rest[0].Mailbox, 0
 		var uids []storage.UIDRange
-		for ; n < min(len(rest), batchSize) && rest[n].Mailbox == box; n++ {
+		for ; n < min(len(rest), pagesize.Of(batchSize)) && rest[n].Mailbox == box; n++ {
 			uids = append(uids, storage.UIDRange{First: rest[n].UID, Last: rest[n].UID})
 		}
 		rest = rest[n:]

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -128,7 +129,7 @@ func (a *Account) eachRetained(ctx context.Context, fn func([]storage.Retained) 
 		return err
 	}
 	r, err := a.s.cfg.Shards.Local(a.shard)
-	for q := (storage.RetainedQuery{Account: a.id, Limit: storage.MaxRetainedIDs}); err == nil && q.After < newest[0].ID; {
+	for q := (storage.RetainedQuery{Account: a.id, Limit: pagesize.Of(storage.MaxRetainedIDs)}); err == nil && q.After < newest[0].ID; {
 		var list []storage.Retained
 		if list, err = r.Retained(q); err != nil || len(list) == 0 {
 			break

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/inventory"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -168,7 +169,7 @@ func (p *pass) eachDigest(ctx context.Context, box covey.MailboxID, selected fun
 		if selected(m) {
 			batch = append(batch, *m)
 		}
-		if len(batch) < digestBatch {
+		if len(batch) < pagesize.Of(digestBatch) {
 			return nil
 		}
 		return flush()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/inventory"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -373,7 +374,7 @@ func (f *folderImport) update(ctx context.Context, m *transfer.Message, e *entry
 		return nil
 	}
 	f.count(f.index, Counts{Present: 1, FlagsChanged: 1})
-	if !f.DryRun && f.changes.add(e.uid, want) >= maxPendingFlags {
+	if !f.DryRun && f.changes.add(e.uid, want) >= pagesize.Of(maxPendingFlags) {
 		return f.changes.flush(ctx, f.to, f.box.ID)
 	}
 	return nil

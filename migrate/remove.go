@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -180,7 +181,7 @@ func (p *pass) retention(ctx context.Context, keep bool) (storage.Retention, err
 func (p *pass) expunge(ctx context.Context, box covey.MailboxID, ranges []storage.UIDRange, keep bool) error {
 	for len(ranges) > 0 && !p.DryRun {
 		var batch []storage.UIDRange
-		for left := covey.UID(uidsPerExpunge); left > 0 && len(ranges) > 0; {
+		for left := covey.UID(pagesize.Of(uidsPerExpunge)); left > 0 && len(ranges) > 0; {
 			r := ranges[0]
 			if r.Last-r.First >= left {
 				r.Last, ranges[0].First = r.First+left-1, r.First+left

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/sievestore"
@@ -235,7 +236,7 @@ func (s *stateStore) saveOrShrink(ctx context.Context, state *sourceState) (drop
 
 // change applies the changes in order, and stops at the first command that fails.
 func (s *stateStore) change(ctx context.Context, changes []storage.RecordChange) error {
-	for batch := range slices.Chunk(changes, partsPerCommand) {
+	for batch := range slices.Chunk(changes, pagesize.Of(partsPerCommand)) {
 		cmd := storage.ChangeRecords{Account: s.to.Account.ID, Time: time.Now(), Changes: batch, LimitPerKind: true}
 		if _, err := s.to.apply(ctx, cmd); err != nil {
 			return fmt.Errorf("record the import: %w", err)

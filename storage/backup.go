@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -131,7 +132,7 @@ func (m *machine) mailboxChanges(list []Mailbox, known map[covey.MailboxID]covey
 			in.uids = intersect(in.uids, m.changedSince(mb, since))
 		}
 		for size += 8 * len(c.UIDs); len(in.uids) > 0 && limit >= 0 && size <= maxChangesBytes; {
-			batch := m.t.messages(&in, batchRows)
+			batch := m.t.messages(&in, pagesize.Of(batchRows))
 			m.identify(mb, batch)
 			for i := range batch {
 				size += len(batch[i].Prefix) + len(batch[i].Origin)

@@ -1,6 +1,9 @@
 package storage
 
-import "github.com/covey-mail/covey"
+import (
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
+)
 
 func (m *machine) copy(c *Copy, r *Result) error {
 	from, err := m.find(c.Account, c.Mailbox)
@@ -40,7 +43,7 @@ func (m *machine) checkCopy(c *Copy, from *mailbox, to target) (int, error) {
 	keywords := newKeywordSet(to.existing)
 	in := m.span(from, c.UIDs)
 	for len(in.uids) > 0 {
-		for _, msg := range m.t.messages(&in, batchRows) {
+		for _, msg := range m.t.messages(&in, pagesize.Of(batchRows)) {
 			n++
 			size += msg.Size
 			if _, err := keywords.canonicalize(msg.Flags); err != nil {
@@ -70,7 +73,7 @@ func (m *machine) copyAll(t transfer, r *Result) []UIDRange {
 	var done []UIDRange
 	keywords := newKeywordSet(t.to)
 	for len(t.in.uids) > 0 {
-		for _, msg := range m.t.messages(&t.in, batchRows) {
+		for _, msg := range m.t.messages(&t.in, pagesize.Of(batchRows)) {
 			done = appendUID(done, msg.UID)
 			p := Placed{Mailbox: t.to.ID, UIDValidity: t.to.UIDValidity, Source: msg.UID}
 			if t.move {

@@ -1,6 +1,9 @@
 package storage
 
-import "github.com/covey-mail/covey"
+import (
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
+)
 
 // A mailbox keeps at most maxRuns ranges of expunged UIDs. When it has more, the oldest are dropped
 // until keepRuns remain.
@@ -36,7 +39,7 @@ func (m *machine) expunge(c *Expunge, r *Result) error {
 
 // messagesToDelete returns the next batch of a span, with all that a retainer needs if there is one.
 func (m *machine) messagesToDelete(mb *mailbox, in *span, k *retainer) []Message {
-	list := m.t.messages(in, batchRows)
+	list := m.t.messages(in, pagesize.Of(batchRows))
 	if k != nil {
 		m.identify(mb, list)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 )
 
 // A Fingerprint summarizes an account's data, so that a backup can skip unchanged accounts.
@@ -38,7 +39,7 @@ const fingerprintBatch = 512
 func (s *shard) Fingerprints(after covey.AccountID, limit int) ([]Fingerprint, error) {
 	var list []Fingerprint
 	for len(list) < limit && after < math.MaxInt64 {
-		page := newFingerprintPage(after, min(limit-len(list), fingerprintBatch))
+		page := newFingerprintPage(after, min(limit-len(list), pagesize.Of(fingerprintBatch)))
 		err := s.read(func() error {
 			s.m.t.fingerprints(page)
 			page.trim()

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 )
 
 const allSystemFlags = covey.Seen | covey.Answered | covey.Flagged | covey.Deleted | covey.Draft
@@ -90,7 +91,7 @@ func (m *machine) storeFlags(c *StoreFlags, r *Result) error {
 	}
 	in := m.span(mb, c.UIDs)
 	for len(in.uids) > 0 {
-		for _, msg := range m.t.messages(&in, batchRows) {
+		for _, msg := range m.t.messages(&in, pagesize.Of(batchRows)) {
 			if c.Conditional && msg.ModSeq > c.UnchangedSince {
 				r.Conflicts = appendUID(r.Conflicts, msg.UID)
 				continue
@@ -133,7 +134,7 @@ func (c *StoreFlags) result(f covey.Flags) covey.Flags {
 func (m *machine) checkKeywordLimit(mb *mailbox, c *StoreFlags) error {
 	in := m.span(mb, c.UIDs)
 	for c.Op == AddFlags && len(in.uids) > 0 {
-		for _, msg := range m.t.messages(&in, batchRows) {
+		for _, msg := range m.t.messages(&in, pagesize.Of(batchRows)) {
 			if len(c.result(msg.Flags).Keywords) > covey.MaxKeywords {
 				return tooManyKeywords()
 			}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 )
 
 // The commands for moving an account require directory.LevelGrow. node/move/DESIGN.md describes the
@@ -305,7 +306,7 @@ func (m *machine) cleanMove(s MoveState) (more bool) {
 	id, away := s.Account, s.Phase == Away
 	m.changed = cleanRows
 	drain := func(kind moveRowKind, fn func(key uint64, row moveRow)) bool {
-		keys := m.t.moveKeys(moveKey{kind, id, 0}, cleanRows)
+		keys := m.t.moveKeys(moveKey{kind, id, 0}, pagesize.Of(cleanRows))
 		for _, key := range keys {
 			row, _ := m.t.moveRow(moveKey{kind, id, key})
 			m.t.dropMoveRow(moveKey{kind, id, key})
@@ -348,7 +349,7 @@ func (m *machine) removeOutgoing(number uint64) {
 
 // dropSome is dropAccount in bounded steps. It reports whether anything remains.
 func (m *machine) dropSome(id covey.AccountID) bool {
-	if list := m.t.retainedOf(RetainedQuery{Account: id, Limit: cleanRows}); len(list) > 0 {
+	if list := m.t.retainedOf(RetainedQuery{Account: id, Limit: pagesize.Of(cleanRows)}); len(list) > 0 {
 		k := m.newRetainer(id, Retention{})
 		for i := range list {
 			k.purge(&list[i])
@@ -356,7 +357,7 @@ func (m *machine) dropSome(id covey.AccountID) bool {
 		k.finish()
 		return true
 	}
-	left := cleanRows
+	left := pagesize.Of(cleanRows)
 	for _, mb := range m.t.mailboxes(id, "") {
 		if left -= m.removeSome(mb, []UIDRange{{1, mb.UIDNext}}, left); left == 0 {
 			return true
@@ -371,7 +372,7 @@ func (m *machine) dropSome(id covey.AccountID) bool {
 func (m *machine) removeSome(mb *mailbox, uids []UIDRange, limit int) (n int) {
 	m.uidIndexes.drop(mb.ID)
 	for in := m.span(mb, uids); len(in.uids) > 0 && n < limit; {
-		for _, msg := range m.t.messages(&in, min(batchRows, limit-n)) {
+		for _, msg := range m.t.messages(&in, min(pagesize.Of(batchRows), limit-n)) {
 			m.discard(mb, &msg, nil)
 			n++
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -108,7 +109,7 @@ func (p *MovePage) add(row movedRow) { p.Rows = row.encode(p.Rows) }
 
 // full reports whether the page must end, and if so records that the list continues.
 func (p *MovePage) full() bool {
-	p.More = len(p.Rows) >= maxPageBytes
+	p.More = len(p.Rows) >= pagesize.Bytes(maxPageBytes)
 	return p.More
 }
 
@@ -213,7 +214,7 @@ func (s *shard) MoveSource(id covey.AccountID) (out MoveSource, err error) {
 
 func (s *shard) MovedBodies(id covey.AccountID, ids []covey.BodyID) (list []MovedBody, err error) {
 	err = s.readAccount(id, func() error {
-		for size := 0; len(list) < min(len(ids), batchRows) && size < maxPageBytes; {
+		for size := 0; len(list) < min(len(ids), pagesize.Of(batchRows)) && size < pagesize.Bytes(maxPageBytes); {
 			var b MovedBody
 			body := ids[len(list)]
 			if summary, ok := s.m.t.summary(body); ok {
@@ -273,8 +274,8 @@ func (m *machine) readExpunges(p *MovePage) {
 	}
 	const maxRanges = 4096
 	row.uids = slices.DeleteFunc(row.uids, func(r UIDRange) bool { return uint64(r.Last) <= q.After })
-	if p.More = len(row.uids) > maxRanges; len(row.uids) > 0 {
-		row.uids = row.uids[:min(len(row.uids), maxRanges)]
+	if p.More = len(row.uids) > pagesize.Of(maxRanges); len(row.uids) > 0 {
+		row.uids = row.uids[:min(len(row.uids), pagesize.Of(maxRanges))]
 		q.After = uint64(row.uids[len(row.uids)-1].Last)
 		p.add(row)
 	}
@@ -290,7 +291,7 @@ func (m *machine) readMessages(p *MovePage) {
 	if q.Since > 0 {
 		in.uids = intersect(in.uids, m.changedSince(mb, q.Since))
 	}
-	list := m.t.messages(&in, batchRows)
+	list := m.t.messages(&in, pagesize.Of(batchRows))
 	if p.More = len(in.uids) > 0; p.More {
 		q.After = uint64(in.uids[0].First - 1)
 	}
@@ -308,7 +309,7 @@ func (m *machine) readMessages(p *MovePage) {
 				row.ids = append(row.ids, id)
 			}
 		}
-		if p.add(&row); len(p.Rows) >= maxPageBytes {
+		if p.add(&row); len(p.Rows) >= pagesize.Bytes(maxPageBytes) {
 			p.More, q.After = true, uint64(msg.UID)
 			return
 		}
@@ -317,7 +318,7 @@ func (m *machine) readMessages(p *MovePage) {
 
 func (m *machine) readRetained(p *MovePage) {
 	q := &p.Next
-	list := m.t.retainedOf(RetainedQuery{Account: q.Account, After: q.After, Limit: batchRows})
+	list := m.t.retainedOf(RetainedQuery{Account: q.Account, After: q.After, Limit: pagesize.Of(batchRows)})
 	for _, e := range list {
 		if q.After = e.ID; !e.IsFolder() {
 			p.Bodies = append(p.Bodies, e.Message.Body)
@@ -329,12 +330,12 @@ func (m *machine) readRetained(p *MovePage) {
 			return
 		}
 	}
-	p.More = len(list) == batchRows
+	p.More = len(list) == pagesize.Of(batchRows)
 }
 
 func (m *machine) readQueued(p *MovePage) {
 	q := &p.Next
-	for range 4 * batchRows {
+	for range 4 * pagesize.Of(batchRows) {
 		msg := m.t.outgoing(m.t.nextOutgoing(q.After))
 		if msg == nil {
 			return
@@ -369,8 +370,10 @@ func (m *machine) readAccountRow(p *MovePage) {
 	}
 	names := m.t.subscriptions(q.Account)
 	names = names[min(q.After, uint64(len(names))):]
-	row.subscriptions, p.More = names[:min(len(names), batchRows)], len(names) > batchRows
-	q.After += batchRows
+	size := pagesize.Of(batchRows)
+	row.subscriptions = names[:min(len(names), size)]
+	p.More = len(names) > size
+	q.After += uint64(size)
 	if p.add(row); !p.More {
 		for _, f := range m.t.formerValues(q.Account) {
 			p.add(f)
@@ -380,14 +383,14 @@ func (m *machine) readAccountRow(p *MovePage) {
 
 // readMoveRows calls fn for a page of the account's rows in the moved table.
 func (m *machine) readMoveRows(p *MovePage, kind moveRowKind, fn func(key uint64)) {
-	keys := m.t.moveKeys(moveKey{kind, p.Next.Account, p.Next.After}, batchRows)
+	keys := m.t.moveKeys(moveKey{kind, p.Next.Account, p.Next.After}, pagesize.Of(batchRows))
 	for _, key := range keys {
 		p.Next.After = key
 		if fn(key); p.full() {
 			return
 		}
 	}
-	p.More = len(keys) == batchRows
+	p.More = len(keys) == pagesize.Of(batchRows)
 }
 
 func (m *machine) readRetainedChanges(p *MovePage) {
@@ -418,7 +421,7 @@ func (m *machine) readLocked(p *MovePage) {
 
 // readRecords reads every kind, so that a new one needs no change here. MoveQuery.After is the kind.
 func (m *machine) readRecords(p *MovePage) {
-	const batch = 32
+	batch := pagesize.Of(32)
 	var last Record
 	for q := &p.Next; q.After < uint64(markRecord); {
 		list := m.t.records(recordID{q.Account, RecordKind(q.After), q.Key}, 0, batch)
@@ -457,7 +460,7 @@ func (m *machine) readDeliveries(p *MovePage) {
 		}
 		if len(moved.placed) > 0 {
 			p.Batches = append(p.Batches, movedDelivery{&moved}.encode(nil))
-			p.More, q.After = len(p.Batches) == batchRows, d.index
+			p.More, q.After = len(p.Batches) == pagesize.Of(batchRows), d.index
 		}
 	}
 }

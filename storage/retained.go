@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -313,7 +314,7 @@ func (m *machine) purgeAccount(a covey.AccountID) {
 	k := m.newRetainer(a, Retention{})
 	defer k.finish()
 	for {
-		list := m.t.retainedOf(RetainedQuery{Account: a, Limit: batchRows})
+		list := m.t.retainedOf(RetainedQuery{Account: a, Limit: pagesize.Of(batchRows)})
 		if len(list) == 0 {
 			return
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/snapshot"
 	"github.com/covey-mail/covey/storage/seglog"
 )
@@ -501,7 +502,7 @@ func (s *shard) Messages(ctx context.Context, q Query, fn func(*Message) error) 
 			if first && q.Since > 0 {
 				in.uids = intersect(in.uids, s.m.changedSince(mb, q.Since))
 			}
-			if list = s.m.t.messages(&in, batchRows); q.Identity {
+			if list = s.m.t.messages(&in, pagesize.Of(batchRows)); q.Identity {
 				s.m.identify(mb, list)
 			}
 			return nil
@@ -542,7 +543,7 @@ func (s *shard) Changes(a covey.AccountID, id covey.MailboxID, since covey.ModSe
 	for err == nil && len(in.uids) > 0 {
 		var batch []Message
 		err = s.readAccount(a, func() error {
-			batch = s.m.t.messages(&in, batchRows)
+			batch = s.m.t.messages(&in, pagesize.Of(batchRows))
 			return nil
 		})
 		out.Changed = append(out.Changed, batch...) // may reallocate, so done outside the lock

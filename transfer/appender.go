@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/inventory"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -99,7 +100,7 @@ func (w *Appender) Add(ctx context.Context, m NewMessage, r io.Reader) error {
 	w.batch = append(w.batch, p)
 	w.size += len(p.upload.Body.Inline) + len(p.upload.Summary) + len(p.Prefix)
 	// Chunks expire, so a chunked message must not wait while more large messages are uploaded.
-	if w.size >= pageBytes || len(w.batch) == pageCommands || p.upload.Body.Chunks > 0 {
+	if w.size >= pageBytes || len(w.batch) == pagesize.Of(pageCommands) || p.upload.Body.Chunks > 0 {
 		w.send(ctx)
 	}
 	return w.err
@@ -134,7 +135,7 @@ func (w *Appender) purgeReplaced(ctx context.Context, batch []*pending) error {
 			ids = append(ids, p.Replaces.Entry)
 		}
 	}
-	for part := range slices.Chunk(ids, storage.MaxRetainedIDs) {
+	for part := range slices.Chunk(ids, pagesize.Of(storage.MaxRetainedIDs)) {
 		results, err := w.c.ApplyIdempotent(ctx, w.account.Shard, storage.Purge{IDs: part})
 		if err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -37,7 +38,7 @@ func (c *Client) AccountChanges(ctx context.Context, a Account, known map[covey.
 }
 
 func (h handler) accountChanges(_ context.Context, req accountChangesRequest) (storage.AccountChanges, error) {
-	return h.r.AccountChanges(req.Account, req.Known, min(req.Limit, MaxAccountChanges))
+	return h.r.AccountChanges(req.Account, req.Known, min(req.Limit, pagesize.Of(MaxAccountChanges)))
 }
 
 // BackupMark returns the mark that storage.MarkBackup last stored for a repository, or nil.

@@ -5,6 +5,7 @@ import (
 	"io"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 )
 
 // Bodies calls fn with the content of each body, in the given order. The reader is valid only
@@ -43,7 +44,7 @@ func (f *bodyFetcher) part(ctx context.Context, i int, offset int64) fetchedPart
 	if n := i - f.first; n < len(f.fetched) && (n == 0 && offset == f.offset || n > 0 && offset == 0) {
 		return f.fetched[n]
 	}
-	req := bodiesRequest{IDs: f.ids[i:min(i+pageMessages, len(f.ids))], Offset: offset}
+	req := bodiesRequest{IDs: f.ids[i:min(i+pagesize.Of(pageMessages), len(f.ids))], Offset: offset}
 	parts, data, err := query[[]bodyPart](ctx, f.c, f.shard, opBodies, req)
 	if err != nil {
 		return fetchedPart{end: err}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/inventory"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -35,7 +36,7 @@ func (c *Client) Inventory(ctx context.Context, a Account, include func(*storage
 		if !include(m, &found) {
 			return nil
 		}
-		if messages, copies = append(messages, *m), append(copies, found); len(messages) < pageMessages {
+		if messages, copies = append(messages, *m), append(copies, found); len(messages) < pagesize.Of(pageMessages) {
 			return nil
 		}
 		return flush()

@@ -5,13 +5,14 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
 // Retained returns a page of an account's deleted messages and folders, in order of deletion. The
 // page starts after the entry with the given ID, and is empty at the end.
 func (c *Client) Retained(ctx context.Context, a Account, after uint64) ([]storage.Retained, error) {
-	p, _, err := query[page[storage.Retained]](ctx, c, a.Shard, opRetained, storage.RetainedQuery{Account: a.ID, After: after, Limit: storage.MaxRetainedIDs})
+	p, _, err := query[page[storage.Retained]](ctx, c, a.Shard, opRetained, storage.RetainedQuery{Account: a.ID, After: after, Limit: pagesize.Of(storage.MaxRetainedIDs)})
 	return p.Items, err
 }
 
@@ -39,7 +40,7 @@ func (c *Client) EachRetained(ctx context.Context, a Account, f storage.Retained
 }
 
 func (h handler) retained(_ context.Context, q storage.RetainedQuery) (page[storage.Retained], error) {
-	q.Limit = min(max(q.Limit, 1), storage.MaxRetainedIDs)
+	q.Limit = min(max(q.Limit, 1), pagesize.Of(storage.MaxRetainedIDs))
 	list, err := h.r.Retained(q)
 	return page[storage.Retained]{list, len(list) > 0}, err
 }
@@ -72,7 +73,7 @@ func (c *Client) RetainedTotal(ctx context.Context, a Account) (storage.Retained
 }
 
 func (h handler) retaining(_ context.Context, req retainingRequest) (p page[RetainingAccount], err error) {
-	ids, err := h.r.RetainingAccounts(req.After, min(max(req.Limit, 1), pageMessages))
+	ids, err := h.r.RetainingAccounts(req.After, min(max(req.Limit, 1), pagesize.Of(pageMessages)))
 	for _, id := range ids {
 		total, err := h.r.RetainedTotal(id)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -106,8 +107,8 @@ type handler struct {
 }
 
 func (h handler) fingerprints(_ context.Context, req fingerprintsRequest) (page[storage.Fingerprint], error) {
-	list, err := h.r.Fingerprints(req.After, pageFingerprints)
-	return page[storage.Fingerprint]{list, len(list) == pageFingerprints}, err
+	list, err := h.r.Fingerprints(req.After, pagesize.Of(pageFingerprints))
+	return page[storage.Fingerprint]{list, len(list) == pagesize.Of(pageFingerprints)}, err
 }
 
 func (h handler) folders(_ context.Context, req foldersRequest) (Listing, error) {
@@ -133,7 +134,7 @@ func (h handler) messages(ctx context.Context, req messagesRequest) (p page[stor
 	q := storage.Query{Mailbox: req.Mailbox, UIDs: []storage.UIDRange{{First: max(req.From, 1), Last: math.MaxUint32}}, Since: req.Since, Identity: true}
 	size := 0
 	err = h.r.Messages(ctx, q, func(m *storage.Message) error {
-		if len(p.Items) == pageMessages || size >= pageBytes {
+		if len(p.Items) == pagesize.Of(pageMessages) || size >= pagesize.Bytes(pageBytes) {
 			return errPageFull
 		}
 		p.Items = append(p.Items, *m)
@@ -158,11 +159,11 @@ func (h handler) records(_ context.Context, req recordsRequest) (p page[storage.
 		if kind == req.Kind {
 			after = req.After
 		}
-		list, err := h.r.Records(req.Account, kind, after, pageRecords-len(p.Items))
+		list, err := h.r.Records(req.Account, kind, after, pagesize.Of(pageRecords)-len(p.Items))
 		if err != nil {
 			return p, err
 		}
-		if p.Items = append(p.Items, list...); len(p.Items) == pageRecords {
+		if p.Items = append(p.Items, list...); len(p.Items) == pagesize.Of(pageRecords) {
 			p.More = true
 			break
 		}
@@ -171,12 +172,12 @@ func (h handler) records(_ context.Context, req recordsRequest) (p page[storage.
 }
 
 func (h handler) queue(_ context.Context, req queueRequest) (page[storage.Queued], error) {
-	list, err := h.r.Queue(req.After, pageQueued)
+	list, err := h.r.Queue(req.After, pagesize.Of(pageQueued))
 	return page[storage.Queued]{list, len(list) > 0}, err
 }
 
 func (h handler) outgoing(_ context.Context, req queueRequest) (page[storage.OutgoingMessage], error) {
-	list, err := h.r.OutgoingAfter(req.After, pageQueued)
+	list, err := h.r.OutgoingAfter(req.After, pagesize.Of(pageQueued))
 	return page[storage.OutgoingMessage]{list, len(list) > 0}, err
 }
 
@@ -190,7 +191,8 @@ func (h handler) bodies(ctx context.Context, fields []byte) ([]byte, error) {
 	var parts []bodyPart
 	var data []byte
 	offset := req.Offset
-	for _, id := range req.IDs[:min(len(req.IDs), pageMessages)] {
+	limit := pagesize.Bytes(pageBytes)
+	for _, id := range req.IDs[:min(len(req.IDs), pagesize.Of(pageMessages))] {
 		part := bodyPart{Complete: true}
 		content, err := h.cfg.Mailboxes.StoredBody(ctx, h.shard, id)
 		if err == nil {
@@ -198,12 +200,13 @@ func (h handler) bodies(ctx context.Context, fields []byte) ([]byte, error) {
 			if offset < 0 || left < 0 {
 				return nil, covey.Errorf(covey.Invalid, "offset %d is outside body %d", offset, id)
 			}
-			if len(parts) > 0 && left > int64(pageBytes-len(data)) {
+			if len(parts) > 0 && left > int64(limit-len(data)) {
 				break
 			}
-			part.Length, part.Complete = int(min(left, pageBytes)), left <= pageBytes
+			part.Length = int(min(left, int64(limit)))
+			part.Complete = left <= int64(limit)
 			if len(parts) == 0 && len(req.IDs) > 1 { // guess the total, to avoid growing the buffer repeatedly
-				data = make([]byte, 0, min(pageBytes, part.Length*len(req.IDs)))
+				data = make([]byte, 0, min(limit, part.Length*len(req.IDs)))
 			}
 			if data = slices.Grow(data, part.Length); part.Length > 0 {
 				_, err = content.ReadAt(data[len(data):len(data)+part.Length], offset)
@@ -348,7 +351,7 @@ func (h handler) proposeAndPurge(ctx context.Context, cmds []storage.Command, re
 			ids = append(ids, id)
 		}
 	}
-	for part := range slices.Chunk(ids, storage.MaxRetainedIDs) {
+	for part := range slices.Chunk(ids, pagesize.Of(storage.MaxRetainedIDs)) {
 		_, _ = h.cfg.ProposeAll(ctx, h.shard, []storage.Command{storage.Purge{IDs: part}}) // the Appender repeats it
 	}
 	return results, nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -49,7 +50,7 @@ func (c *Client) applyAll(ctx context.Context, shard covey.ShardID, cmds []stora
 // encodeCommands returns a request with the first n commands, as many as fit.
 func encodeCommands(cmds []storage.Command, limit int) (request []byte, n int, err error) {
 	size, replacements := 0, 0
-	for n < min(len(cmds), pageCommands) && size < limit {
+	for n < min(len(cmds), pagesize.Of(pageCommands)) && size < limit {
 		cmd, entry := unwrap(cmds[n])
 		if size += storage.PayloadSize(cmd) + 256; entry != 0 {
 			replacements++

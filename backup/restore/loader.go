@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/backup"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -117,7 +118,7 @@ func (l *loader) begin(ctx context.Context, old transfer.Account) error {
 			return err
 		}
 	}
-	if l.group, l.groupSize = append(l.group, a), l.groupSize+1+len(a.boxes); l.groupSize >= batchCommands {
+	if l.group, l.groupSize = append(l.group, a), l.groupSize+1+len(a.boxes); l.groupSize >= pagesize.Of(batchCommands) {
 		return l.fillGroup(ctx)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -53,7 +54,7 @@ func newPipeline(mail *transfer.Client) *pipeline {
 func (p *pipeline) add(ctx context.Context, shard covey.ShardID, s step) error {
 	p.filling[shard] = append(p.filling[shard], s)
 	p.size, p.count = p.size+int(s.size), p.count+1
-	if p.size >= batchBytes || p.count >= batchCommands {
+	if p.size >= batchBytes || p.count >= pagesize.Of(batchCommands) {
 		p.send(ctx)
 	}
 	return p.err

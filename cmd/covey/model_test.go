@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/cmd/covey/internal/model"
+	"github.com/covey-mail/covey/internal/pagesize"
 )
 
 var (
@@ -23,6 +24,7 @@ var (
 	modelParallel = flag.Int("model.parallel", 16, "number of sequences that run concurrently; each mostly waits for queues")
 	modelShrink   = flag.Duration("model.shrink", time.Minute, "time to spend on shortening a failing sequence")
 	modelSteps    = flag.String("model.steps", "", "sequence for TestModelReplay")
+	modelPages    = flag.Int("model.pages", 2, "number of items in every page and batch; 0 for the normal sizes")
 	modelLog      = flag.Bool("model.log", false, "print the logs of the nodes")
 )
 
@@ -73,6 +75,7 @@ func TestModelReplay(t *testing.T) {
 }
 
 func modelRunner(t *testing.T) model.Runner {
+	pagesize.Set(t, *modelPages)
 	// Without these, backups, restores and imports would tune the heap that all nodes share here.
 	t.Setenv("GOMEMLIMIT", "off")
 	t.Setenv("GOGC", "300")

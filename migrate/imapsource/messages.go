@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -86,7 +87,7 @@ type folderReader struct {
 }
 
 func (s *Source) newReader(f *folder) *folderReader {
-	size := pageSize
+	size := pagesize.Of(pageSize)
 	if s.session != nil {
 		size = min(size, cmp.Or(s.session.messageLimit(), size))
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -34,7 +35,7 @@ func (c *copier) copyMissing(ctx context.Context, ids []covey.BodyID) error {
 // copyBodies copies bodies in the given order. It skips those that have been deleted.
 func (c *copier) copyBodies(ctx context.Context, ids []covey.BodyID) error {
 	for len(ids) > 0 {
-		list, err := c.cfg.Mail.MovedBodies(ctx, c.source(), ids[:min(len(ids), bodyBatch)])
+		list, err := c.cfg.Mail.MovedBodies(ctx, c.source(), ids[:min(len(ids), pagesize.Of(bodyBatch))])
 		if err != nil {
 			return err
 		}
@@ -100,7 +101,7 @@ func (w *bodyWriter) copy(ctx context.Context, body storage.MovedBody, r io.Read
 
 func (w *bodyWriter) add(ctx context.Context, cmd storage.Command) error {
 	w.cmds, w.size = append(w.cmds, cmd), w.size+storage.PayloadSize(cmd)
-	if w.size < maxBatchSize && (w.limit.rate == 0 || int64(w.size) < w.limit.rate/4) {
+	if w.size < pagesize.Bytes(maxBatchSize) && (w.limit.rate == 0 || int64(w.size) < w.limit.rate/4) {
 		return nil
 	}
 	return w.flush(ctx)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -105,7 +106,7 @@ func (c *copier) copyFrozen(ctx context.Context) error {
 	if err := c.pass(ctx); err != nil {
 		return err
 	}
-	for numbers := range slices.Chunk(c.outgoing, lockBatch) {
+	for numbers := range slices.Chunk(c.outgoing, pagesize.Of(lockBatch)) {
 		lock := c.step(storage.MoveFreeze)
 		lock.Outgoing = numbers
 		if err := c.apply(ctx, c.from, lock); err != nil {
@@ -186,13 +187,13 @@ func (c *copier) copyInOrder(ctx context.Context, source storage.MoveSource) err
 		keepLowest := func() {
 			slices.Sort(ids)
 			ids = slices.Compact(ids)
-			ids = ids[:min(len(ids), maxSortedBodies)]
+			ids = ids[:min(len(ids), pagesize.Of(maxSortedBodies))]
 		}
 		for _, q := range queries {
 			q.Account, q.OnlyBodies = c.account, true
 			err := c.pages(ctx, &q, func(p storage.MovePage) error {
 				ids = append(ids, slices.DeleteFunc(p.Bodies, func(id covey.BodyID) bool { return id <= after })...)
-				if len(ids) >= 2*maxSortedBodies {
+				if len(ids) >= 2*pagesize.Of(maxSortedBodies) {
 					keepLowest()
 				}
 				return nil
@@ -202,7 +203,7 @@ func (c *copier) copyInOrder(ctx context.Context, source storage.MoveSource) err
 			}
 		}
 		keepLowest()
-		if err := c.copyBodies(ctx, ids); err != nil || len(ids) < maxSortedBodies {
+		if err := c.copyBodies(ctx, ids); err != nil || len(ids) < pagesize.Of(maxSortedBodies) {
 			return err
 		}
 		after = ids[len(ids)-1]

@@ -19,6 +19,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -254,6 +255,7 @@ func (w *world) check() {
 func TestSimulation(t *testing.T) {
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			pagesize.Set(t, []int{2, 0, 0, 3}[seed%4]) // crashes come later in a move with the normal sizes
 			open := mailboxtest.New
 			if seed%2 == 1 {
 				open = mailboxtest.OnDisk

@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -26,7 +27,7 @@ func (m *Mover) repairStrays(ctx context.Context, shard covey.ShardID, r storage
 		return nil
 	}
 	for after := covey.AccountID(0); ctx.Err() == nil; {
-		list, err := r.Fingerprints(after, pageSize)
+		list, err := r.Fingerprints(after, pagesize.Of(pageSize))
 		if err != nil || len(list) == 0 {
 			return errors.Join(err, last)
 		}
@@ -178,7 +179,7 @@ func (g *merger) eachBatch(ctx context.Context, a transfer.Account, fn func(fold
 		}
 		var list []storage.Message
 		err := g.mail.Messages(ctx, a, box.ID, 0, func(msg *storage.Message) (err error) {
-			if list = append(list, *msg); len(list) == bodyBatch {
+			if list = append(list, *msg); len(list) == pagesize.Of(bodyBatch) {
 				list, err = nil, fn(box.Name, list)
 			}
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -83,10 +84,10 @@ func (p *Purger) oldest(shards []covey.ShardID, size int64) ([]candidate, error)
 		if err != nil {
 			continue // the replica has moved to another node
 		}
-		list, err := r.OldestRetained(candidatePage)
+		list, err := r.OldestRetained(pagesize.Of(candidatePage))
 		errs = append(errs, err)
 		for i, e := range list {
-			all = append(all, candidate{shard: id, deleted: e.Deleted, size: e.Message.Size + entryOverhead, entry: e, last: i == candidatePage-1})
+			all = append(all, candidate{shard: id, deleted: e.Deleted, size: e.Message.Size + entryOverhead, entry: e, last: i == pagesize.Of(candidatePage)-1})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int { return a.deleted.Compare(b.deleted) })
@@ -110,7 +111,7 @@ func (p *Purger) removedAccounts(shards []covey.ShardID) (list []candidate, err 
 			if after = a; !slices.Contains(shards, a.Shard) || p.cfg.Keep != nil && p.cfg.Keep(a.ID) {
 				continue
 			}
-			c := candidate{shard: a.Shard, deleted: a.Removed, size: p.accountSize(a.Account) + entryOverhead, account: &a, last: len(list) == candidatePage-1}
+			c := candidate{shard: a.Shard, deleted: a.Removed, size: p.accountSize(a.Account) + entryOverhead, account: &a, last: len(list) == pagesize.Of(candidatePage)-1}
 			if list = append(list, c); c.last {
 				return list, nil
 			}

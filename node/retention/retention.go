@@ -15,6 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/storage"
@@ -147,7 +148,7 @@ func (p *Purger) expire(ctx context.Context, id covey.ShardID, r storage.Reader)
 		return err
 	}
 	for range maxBatches {
-		list, err := r.OldestRetained(storage.MaxRetainedIDs)
+		list, err := r.OldestRetained(pagesize.Of(storage.MaxRetainedIDs))
 		if list = p.expired(list); err != nil || len(list) == 0 {
 			return err
 		}
@@ -178,9 +179,9 @@ const quotaChecks = 32
 // checkQuotas checks the next few accounts against their quotas. A deletion enforces the limit
 // itself, so this matters only if the quota was lowered or the deletion had too much to purge.
 func (p *Purger) checkQuotas(ctx context.Context, id covey.ShardID, r storage.Reader) error {
-	accounts, err := r.RetainingAccounts(p.checked[id], quotaChecks)
-	if p.checked[id] = 0; len(accounts) == quotaChecks {
-		p.checked[id] = accounts[quotaChecks-1]
+	accounts, err := r.RetainingAccounts(p.checked[id], pagesize.Of(quotaChecks))
+	if p.checked[id] = 0; len(accounts) == pagesize.Of(quotaChecks) {
+		p.checked[id] = accounts[pagesize.Of(quotaChecks)-1]
 	}
 	for _, a := range accounts {
 		if err == nil && p.excess(ctx, r, a) > 0 {
@@ -211,7 +212,7 @@ func (p *Purger) trim(ctx context.Context, id covey.ShardID, r storage.Reader, a
 	}
 	for range maxBatches {
 		excess := p.excess(ctx, r, a)
-		list, err := r.Retained(storage.RetainedQuery{Account: a, Limit: storage.MaxRetainedIDs})
+		list, err := r.Retained(storage.RetainedQuery{Account: a, Limit: pagesize.Of(storage.MaxRetainedIDs)})
 		n := 0
 		for ; n < len(list) && excess > 0; n++ {
 			excess -= list[n].Message.Size

@@ -17,6 +17,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/rawheader"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -135,7 +136,7 @@ func Count(r storage.Reader) (n int64, err error) {
 	const pageSize = 1000
 	var after covey.AccountID
 	for {
-		page, err := r.Fingerprints(after, pageSize)
+		page, err := r.Fingerprints(after, pagesize.Of(pageSize))
 		if err != nil || len(page) == 0 {
 			return n, err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/bytesize"
 	"github.com/covey-mail/covey/internal/inventory"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -131,7 +132,7 @@ func (j *job) eachBatch(ctx context.Context, s span, fn func([]storage.Message) 
 		if m.UID < s.first || m.UID >= s.UIDNext {
 			return nil
 		}
-		if batch = append(batch, *m); len(batch) == batchSize {
+		if batch = append(batch, *m); len(batch) == pagesize.Of(batchSize) {
 			batch, err = nil, fn(batch)
 		}
 		return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/inventory"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -152,7 +153,7 @@ func (u *undeletion) eachBatch(ctx context.Context, source *sourceFolder, filter
 	}
 	var batch []storage.Message
 	add := func(m *storage.Message) (err error) {
-		if batch = append(batch, *m); len(batch) == copyBatch {
+		if batch = append(batch, *m); len(batch) == pagesize.Of(copyBatch) {
 			batch, err = nil, fn(batch)
 		}
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/node/internal/peers"
@@ -66,7 +67,7 @@ func (s *Service) DeletedAccounts(ctx context.Context, r admin.DeletedAccountsRe
 	client, list := transfer.NewClient(s.cfg.Transfer), []admin.DeletedAccount{}
 	_, shards := s.cfg.Directory.Cluster()
 	for shard, after := max(r.Shard, 1), r.After; len(list) == 0 && uint32(shard) <= shards; {
-		page, err := client.RetainingAccounts(ctx, shard, after, pageSize)
+		page, err := client.RetainingAccounts(ctx, shard, after, pagesize.Of(pageSize))
 		if err != nil {
 			return nil, err
 		}

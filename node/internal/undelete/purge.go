@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -90,7 +91,7 @@ func (s *Service) Sweep(ctx context.Context) error {
 
 // expireRetained ends the retention of the oldest removed accounts whose time has passed.
 func (s *Service) expireRetained(ctx context.Context, now time.Time) error {
-	list, err := s.cfg.Directory.RetainedAccounts(directory.Retained{}, dropBatch)
+	list, err := s.cfg.Directory.RetainedAccounts(directory.Retained{}, pagesize.Of(dropBatch))
 	if err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func (s *Service) expireRetained(ctx context.Context, now time.Time) error {
 }
 
 func (s *Service) dropOnce(ctx context.Context) error {
-	drops, err := s.cfg.Directory.Drops(dropBatch)
+	drops, err := s.cfg.Directory.Drops(pagesize.Of(dropBatch))
 	if err != nil {
 		return err
 	}

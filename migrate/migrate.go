@@ -124,13 +124,18 @@ func newPass(to Destination, src transfer.Source, o Options) *pass {
 //
 // Messages and folders that cannot be read are listed in the Report and do not cause an error. An
 // error means that the pass stopped early; running it again resumes it. The Report is valid in both
-// cases.
+// cases. The error is covey.InUse if other mail is being copied into the account.
 //
 // The source must allow a message to be opened more than once. A source error of kind
 // covey.Unavailable stops the pass, because skipping the message would cost it its UID.
 func Import(ctx context.Context, to Destination, src transfer.Source, o Options) (Report, error) {
 	p := newPass(to, src, o)
-	err := p.runImport(ctx)
+	var err error
+	if o.DryRun {
+		err = p.runImport(ctx)
+	} else {
+		err = to.Client.Exclusive(ctx, to.Account, p.runImport)
+	}
 	return p.report, err
 }
 

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/inventory"
+	"github.com/covey-mail/covey/internal/service/copier"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -19,8 +19,7 @@ type folderWriter struct {
 	plan     *folderPlan
 	index    *folderIndex
 	keywords *keywordFilter
-	appender *transfer.Appender
-	fatal    error // a failure of an earlier message that stops the pass
+	out      *copier.Writer // nil until it is needed
 }
 
 // A storedBody is a body that this pass has stored, and that a later folder may share.
@@ -61,8 +60,8 @@ func (w *folderWriter) add(ctx context.Context, c *content, n transfer.NewMessag
 		w.p.count(w.plan.index, Counts{Imported: 1, Bytes: max(c.size, c.m.Size)})
 		return nil
 	}
-	if w.appender == nil {
-		w.appender = w.p.to.Client.NewAppender(w.p.to.Account, w.plan.box)
+	if w.out == nil {
+		w.out = copier.NewWriter(w.p.to.Client, w.p.to.Account, w.plan.box)
 	}
 	var sum inventory.Digest
 	var err error
@@ -77,40 +76,31 @@ func (w *folderWriter) add(ctx context.Context, c *content, n transfer.NewMessag
 	if err != nil {
 		return w.reject(ctx, c.m.Where, err)
 	}
-	where, size := c.m.Where, new(int64)
-	n.Date, n.UIDL = w.date(c), w.uidl(c.m)
-	n.Done = func(s transfer.Stored) {
-		if s.Err == nil {
-			w.p.count(w.plan.index, Counts{Imported: 1, Bytes: *size})
-			stored()
-			if w.p.ShareBodies && len(w.p.bodies) < maxSharedBodies {
-				w.p.bodies[key] = storedBody{s.Body, sum}
-			}
-		} else if err := w.reject(ctx, where, s.Err); err != nil {
-			w.fatal = err
+	where := c.m.Where
+	var size int64 // known once the message has been read
+	n.Date = w.date(c)
+	n.UIDL = w.uidl(c.m)
+	err = w.out.Add(ctx, n, c.reader(), func(s transfer.Stored) error {
+		if s.Err != nil {
+			return w.reject(ctx, where, s.Err)
 		}
-	}
-	// An interruption in the middle of a message must be noticed before a later message is queued,
-	// or that message would raise UIDNEXT past this one.
-	r := &watchedReader{Reader: c.reader()}
-	err = w.appender.Add(ctx, n, r)
-	if *size = c.size; err == nil && r.err != nil && stopsPass(ctx, r.err) {
-		err = w.reject(ctx, where, r.err)
-	}
-	if err == nil {
-		err = w.fatal
-	}
+		w.p.count(w.plan.index, Counts{Imported: 1, Bytes: size})
+		stored()
+		if w.p.ShareBodies && len(w.p.bodies) < maxSharedBodies {
+			w.p.bodies[key] = storedBody{s.Body, sum}
+		}
+		return nil
+	})
+	size = c.size
 	return err
 }
 
 // flush waits until every queued message has been stored or reported.
 func (w *folderWriter) flush(ctx context.Context) error {
-	if w.appender != nil {
-		if err := w.appender.Flush(ctx); err != nil {
-			return err
-		}
+	if w.out == nil {
+		return nil
 	}
-	return w.fatal
+	return w.out.Flush(ctx)
 }
 
 // uidl returns the UIDL to store, or "" for Covey's own. POP3 serves only INBOX.
@@ -127,17 +117,4 @@ func (w *folderWriter) uidl(m *transfer.Message) string {
 		return ""
 	}
 	return m.UIDL
-}
-
-// A watchedReader remembers the error that ended reading.
-type watchedReader struct {
-	io.Reader
-	err error
-}
-
-func (r *watchedReader) Read(p []byte) (n int, err error) {
-	if n, err = r.Reader.Read(p); err != io.EOF {
-		r.err = err
-	}
-	return n, err
 }

@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -33,7 +34,8 @@ type Client struct {
 	// be set before the first call, for a CallFunc that cannot carry MaxRequest bytes.
 	BatchBytes int
 
-	call CallFunc
+	call  CallFunc
+	ended atomic.Value // the token of the last Exclusive, whose release may have failed
 }
 
 // NewClient returns a Client that sends its requests through call.

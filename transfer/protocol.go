@@ -87,6 +87,7 @@ type recordsRequest struct {
 	Account covey.AccountID
 	Kind    storage.RecordKind
 	After   string
+	Limit   int // 0 for a full page, which earlier releases always return
 }
 
 type queueRequest struct{ After uint64 }
@@ -117,6 +118,8 @@ type applyRequest struct {
 	// Replaces has, by the index of a command, a retained entry to purge if that command succeeds.
 	// Earlier releases ignore it.
 	Replaces map[int]uint64
+
+	Fence fence // zero outside Client.Exclusive; earlier releases ignore it
 }
 
 // A replacement is an Import that makes a retained entry obsolete. The Server purges the entry, so that

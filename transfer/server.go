@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/keylimit"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -24,10 +25,16 @@ type ServerConfig struct {
 }
 
 // A Server answers the requests of a Client. It is safe for concurrent use.
-type Server struct{ cfg ServerConfig }
+type Server struct {
+	cfg    ServerConfig
+	fenced *keylimit.Limiter[Account] // keeps a lock from changing between a request's check and its commands
+}
 
 // NewServer returns a Server. It does no I/O.
-func NewServer(cfg ServerConfig) *Server { return &Server{cfg} }
+func NewServer(cfg ServerConfig) *Server {
+	const waitTimeout = 10 * time.Second
+	return &Server{cfg, keylimit.New[Account](1, waitTimeout)}
+}
 
 // Serve answers one request. It returns covey.Unavailable, and changes nothing, if this node cannot
 // confirm that its replica of the shard is current.
@@ -43,7 +50,7 @@ func (s *Server) Serve(ctx context.Context, shard covey.ShardID, request []byte)
 		// Whatever the reason, it must not look like a missing mailbox or body.
 		return nil, covey.Errorf(covey.Unavailable, "%v", err)
 	}
-	h := handler{s.cfg, shard, r}
+	h := handler{s, shard, r}
 	switch fields := request[1:]; op(request[0]) {
 	case opFingerprints:
 		return answer(ctx, fields, h.fingerprints)
@@ -101,7 +108,7 @@ func answer[Req, Resp any](ctx context.Context, fields []byte, fn func(context.C
 
 // A handler answers one request.
 type handler struct {
-	cfg   ServerConfig
+	*Server
 	shard covey.ShardID
 	r     storage.Reader
 }
@@ -151,6 +158,10 @@ func (h handler) messages(ctx context.Context, req messagesRequest) (p page[stor
 }
 
 func (h handler) records(_ context.Context, req recordsRequest) (p page[storage.Record], err error) {
+	limit := pagesize.Of(pageRecords)
+	if req.Limit > 0 {
+		limit = min(limit, req.Limit)
+	}
 	for _, kind := range storage.RecordKinds() {
 		if kind < req.Kind {
 			continue
@@ -159,11 +170,11 @@ func (h handler) records(_ context.Context, req recordsRequest) (p page[storage.
 		if kind == req.Kind {
 			after = req.After
 		}
-		list, err := h.r.Records(req.Account, kind, after, pagesize.Of(pageRecords)-len(p.Items))
+		list, err := h.r.Records(req.Account, kind, after, limit-len(p.Items))
 		if err != nil {
 			return p, err
 		}
-		if p.Items = append(p.Items, list...); len(p.Items) == pagesize.Of(pageRecords) {
+		if p.Items = append(p.Items, list...); len(p.Items) == limit {
 			p.More = true
 			break
 		}
@@ -245,7 +256,7 @@ func Writes(request []byte) bool {
 }
 
 func holdsMoves(fields []byte) bool {
-	const maxSize = 256 // larger requests carry mail, and are not worth decoding twice
+	const maxSize = 512 // larger requests carry mail, and are not worth decoding twice
 	if len(fields) > maxSize {
 		return false
 	}
@@ -315,6 +326,16 @@ func (h handler) apply(ctx context.Context, fields []byte) ([]byte, error) {
 		if err := h.cfg.Mailboxes.Room(h.shard); err != nil {
 			return nil, err
 		}
+	}
+	if id := req.Fence.Account; id != 0 {
+		release, ok := h.fenced.Acquire(ctx, Account{id, h.shard})
+		if !ok {
+			return nil, covey.Errorf(covey.Unavailable, "an earlier request for account %d has not finished", id)
+		}
+		defer release()
+	}
+	if err := h.checkFence(ctx, req.Fence); err != nil {
+		return nil, err
 	}
 	results, err := h.proposeAndPurge(ctx, cmds, req.Replaces)
 	if errors.Is(err, covey.Unavailable) {

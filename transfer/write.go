@@ -31,11 +31,18 @@ func (c *Client) ApplyIdempotent(ctx context.Context, shard covey.ShardID, cmds 
 func (c *Client) applyAll(ctx context.Context, shard covey.ShardID, cmds []storage.Command, retryable func(error) bool) ([]*storage.Result, error) {
 	all := make([]*storage.Result, 0, len(cmds))
 	for len(all) < len(cmds) {
-		request, n, err := encodeCommands(cmds[len(all):], cmp.Or(c.BatchBytes, 2*pageBytes))
+		f, err := fenceOf(ctx, shard)
+		if err != nil {
+			return nil, err
+		}
+		request, n, err := encodeCommands(cmds[len(all):], f, cmp.Or(c.BatchBytes, 2*pageBytes))
 		if err != nil {
 			return nil, err
 		}
 		err = c.retry(ctx, retryable, func() error {
+			if _, err := fenceOf(ctx, shard); err != nil { // the lock may be lost between attempts
+				return err
+			}
 			results, err := c.applyOnce(ctx, shard, request, n)
 			all = append(all, results...)
 			return err
@@ -48,7 +55,7 @@ func (c *Client) applyAll(ctx context.Context, shard covey.ShardID, cmds []stora
 }
 
 // encodeCommands returns a request with the first n commands, as many as fit.
-func encodeCommands(cmds []storage.Command, limit int) (request []byte, n int, err error) {
+func encodeCommands(cmds []storage.Command, f fence, limit int) (request []byte, n int, err error) {
 	size, replacements := 0, 0
 	for n < min(len(cmds), pagesize.Of(pageCommands)) && size < limit {
 		cmd, entry := unwrap(cmds[n])
@@ -58,11 +65,11 @@ func encodeCommands(cmds []storage.Command, limit int) (request []byte, n int, e
 		n++
 	}
 	// The fields precede the commands, but depend on their lengths. Leaving space for them saves a copy.
-	var req applyRequest
+	req := applyRequest{Fence: f}
 	if replacements > 0 {
 		req.Replaces = make(map[int]uint64, replacements)
 	}
-	space := 5*n + 12*replacements + 256
+	space := 5*n + 12*replacements + 512
 	data := make([]byte, space, space+size+1024)
 	for _, cmd := range cmds[:n] {
 		if len(data)-space >= limit { // PayloadSize does not cover records

@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/internal/inventory"
+	"github.com/covey-mail/covey/internal/service/copier"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -71,23 +72,32 @@ func (m *merge) mergeUndelivered(ctx context.Context, list []undelivered) error 
 	if err != nil || len(list) == 0 {
 		return err
 	}
-	have, err := m.deliveredCopies(ctx, list)
+	boxes, err := m.mailboxes(ctx)
 	if err != nil {
 		return err
 	}
+	arrivals := map[int64]bool{}
 	byFolder := map[string][]undelivered{}
 	for _, u := range list {
-		if _, exists := m.live.named[u.folder]; !exists {
+		if !slices.ContainsFunc(boxes, func(box storage.Mailbox) bool { return box.Name == u.folder }) {
 			u.folder = storage.Inbox
 		}
+		arrivals[u.Date.Unix()] = true
 		byFolder[u.folder] = append(byFolder[u.folder], u)
 	}
+	var source []copier.Folder
+	validity := newValidities(make([]backup.Folder, 1), time.Now())[0] // only INBOX can be missing
 	for name, list := range byFolder {
-		if err := m.addUndelivered(ctx, name, list, have); err != nil {
+		messages := func(ctx context.Context, fn func(*copier.Message) error) (err error) {
+			for i := 0; i < len(list) && err == nil; i++ {
+				err = fn(m.message(ctx, &list[i].Message, uint64(i)))
+			}
 			return err
 		}
+		source = append(source, copier.Folder{Name: name, Messages: messages, UIDValidity: validity})
 	}
-	return nil
+	sameArrival := func(msg *storage.Message, _ *inventory.Copy) bool { return arrivals[msg.Date.Unix()] }
+	return m.copy(ctx, source, copier.Options{Compare: copier.BodyOnly, Candidate: sameArrival})
 }
 
 // dropStillQueued removes the messages that the cluster has yet to deliver to the account. A queue that
@@ -122,43 +132,4 @@ func (m *merge) dropStillQueued(ctx context.Context, list []undelivered) ([]unde
 // exist in this cluster.
 func isMissingShard(err error) bool {
 	return errors.Is(err, covey.Unavailable) || errors.Is(err, covey.NotFound) || errors.Is(err, covey.Invalid)
-}
-
-// deliveredCopies returns the account's messages that arrived at the same time as one in the list. They
-// are compared by their bodies alone, because the spam filter edits the prefix on delivery.
-func (m *merge) deliveredCopies(ctx context.Context, list []undelivered) (*inventory.Inventory, error) {
-	if m.To.ID == 0 {
-		return new(inventory.Inventory), nil
-	}
-	type arrival struct{ time, size int64 }
-	arrivals := map[arrival]bool{}
-	for _, u := range list {
-		arrivals[arrival{u.Date.Unix(), u.Body.Size}] = true
-	}
-	return m.Mail.Inventory(ctx, m.To, func(msg *storage.Message, _ *inventory.Copy) bool {
-		size := msg.Size - int64(len(msg.Prefix))
-		msg.Prefix = nil
-		return arrivals[arrival{msg.Date.Unix(), size}]
-	})
-}
-
-// addUndelivered adds queued messages to a folder, and to its report.
-func (m *merge) addUndelivered(ctx context.Context, name string, list []undelivered, have *inventory.Inventory) error {
-	i := slices.IndexFunc(m.report.Folders, func(f FolderReport) bool { return f.Name == name })
-	if i < 0 {
-		i, m.report.Folders = len(m.report.Folders), append(m.report.Folders, FolderReport{Name: name})
-	}
-	folder := &selectedFolder{Folder: backup.Folder{Mailbox: storage.Mailbox{Name: name}}}
-	f := &folderMerge{merge: m, folder: folder, validity: newValidities([]backup.Folder{folder.Folder}, time.Now())[0], result: m.report.Folders[i]}
-	var err error
-	for k := 0; k < len(list) && err == nil; k++ {
-		var digest inventory.Digest
-		if digest, err = inventory.Sum(nil, m.src.OpenBody(ctx, list[k].Body)); err == nil || isDamage(err) { // add reports the damage
-			err = f.add(ctx, &list[k].Message, have.Claim(digest, name))
-		}
-	}
-	err = cmp.Or(err, f.flush(ctx))
-	f.result.Created = f.result.Created || m.report.Folders[i].Created
-	m.report.Folders[i] = f.result
-	return err
 }

@@ -3,12 +3,10 @@ package restore
 import (
 	"context"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/backup"
-	"github.com/covey-mail/covey/internal/inventory"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -31,22 +29,15 @@ type Selection struct {
 	filter  Filter
 	saved   *backup.Account
 	folders []selectedFolder // one for each of saved.Folders
-	sizes   inventory.Sizes  // of the selected messages
 }
 
 type selectedFolder struct {
 	backup.Folder
 	selected bool
-	items    []item // the selected messages, sorted by UID
+	uids     []covey.UID // of the selected messages, sorted
 
 	unreadable int   // messages that may match the filter, but are damaged
 	damage     error // the first error among those
-}
-
-// An item is a selected message. It is small, because an account may have millions.
-type item struct {
-	digest inventory.Digest // 0 unless the account may have a message of the same size
-	uid    covey.UID
 }
 
 // maxHeader is how much of a message is searched for its Message-ID.
@@ -75,7 +66,7 @@ func Select(ctx context.Context, src *backup.Reader, from transfer.Account, filt
 		if err := s.selectMessages(ctx, &s.folders[i]); err != nil {
 			return nil, err
 		}
-		folders, messages = folders+1, messages+len(s.folders[i].items)+s.folders[i].unreadable
+		folders, messages = folders+1, messages+len(s.folders[i].uids)+s.folders[i].unreadable
 	}
 	switch {
 	case filter.Folder != "" && folders == 0:
@@ -105,8 +96,7 @@ func (s *Selection) selectMessages(ctx context.Context, f *selectedFolder) error
 		case err != nil:
 			return err
 		case matches:
-			f.items = append(f.items, item{uid: m.UID})
-			s.sizes.Add(sizeOf(m))
+			f.uids = append(f.uids, m.UID)
 		}
 		return ctx.Err()
 	})
@@ -118,15 +108,4 @@ func bareID(field string) string {
 		field, _, _ = strings.Cut(rest, ">")
 	}
 	return strings.TrimSpace(field)
-}
-
-func sizeOf(m *backup.Message) int64 { return int64(len(m.Prefix)) + m.Body.Size }
-
-// item returns the selected message with the given UID, or nil.
-func (f *selectedFolder) item(uid covey.UID) *item {
-	i, ok := slices.BinarySearchFunc(f.items, uid, func(it item, uid covey.UID) int { return int(int64(it.uid) - int64(uid)) })
-	if !ok {
-		return nil
-	}
-	return &f.items[i]
 }

@@ -38,3 +38,6 @@ const (
 	// PTRHint ends the advice about a missing PTR record. The console gives its own instead.
 	PTRHint = "set it with the provider of the IP address, usually in their control panel"
 )
+
+// CopyLockKey is the key of the ImportRecord with which package transfer locks an account.
+const CopyLockKey = "lock"

@@ -1,5 +1,5 @@
-// Package inventory decides whether an account already has a message. Restore, undelete and import
-// share it, so that they can be repeated and combined in any order.
+// Package inventory decides whether an account already has a message. The copier and import
+// share it, so that copies can be repeated and combined in any order.
 //
 // Two messages are the same if their bytes are. No ID is compared: IDs are unique only within a shard
 // or a folder, and many messages have no Message-ID. Each copy in the account stands for one message
@@ -118,6 +118,9 @@ func (v *Inventory) Lists(folder string) bool {
 
 // MayHave reports whether a message of the given size is worth reading for its Digest.
 func (v *Inventory) MayHave(size int64) bool { return v.sizes.Has(size) }
+
+// Has reports whether the inventory has any copy of a message, even a deleted or claimed one.
+func (v *Inventory) Has(d Digest) bool { return v.find(search{digest: d, folder: anyFolder}) != nil }
 
 // Reserve notes that the source has a message in a folder. A copy in that folder then cannot be
 // mistaken for an identical message that is missing from another.

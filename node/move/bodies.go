@@ -20,7 +20,7 @@ const (
 )
 
 // copyMissing copies those of the bodies that the destination does not have.
-func (c *copier) copyMissing(ctx context.Context, ids []covey.BodyID) error {
+func (c *replicator) copyMissing(ctx context.Context, ids []covey.BodyID) error {
 	if len(ids) == 0 {
 		return nil
 	}
@@ -33,13 +33,13 @@ func (c *copier) copyMissing(ctx context.Context, ids []covey.BodyID) error {
 }
 
 // copyBodies copies bodies in the given order. It skips those that have been deleted.
-func (c *copier) copyBodies(ctx context.Context, ids []covey.BodyID) error {
+func (c *replicator) copyBodies(ctx context.Context, ids []covey.BodyID) error {
 	for len(ids) > 0 {
 		list, err := c.cfg.Mail.MovedBodies(ctx, c.source(), ids[:min(len(ids), pagesize.Of(bodyBatch))])
 		if err != nil {
 			return err
 		}
-		w := bodyWriter{copier: c}
+		w := bodyWriter{replicator: c}
 		n := 0
 		err = c.cfg.Mail.Bodies(ctx, c.from, ids[:len(list)], func(id covey.BodyID, r io.Reader) error {
 			body := list[n]
@@ -64,7 +64,7 @@ func (c *copier) copyBodies(ctx context.Context, ids []covey.BodyID) error {
 
 // A bodyWriter collects the commands that store bodies, and proposes them in batches.
 type bodyWriter struct {
-	*copier
+	*replicator
 	cmds []storage.Command
 	size int
 }

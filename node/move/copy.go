@@ -37,8 +37,8 @@ const (
 
 var errStalled = covey.Errorf(covey.Conflict, "a shard stopped responding while the account was frozen")
 
-// A copier copies an account until the destination has all of it and the source is frozen.
-type copier struct {
+// A replicator copies an account until the destination has all of it and the source is frozen.
+type replicator struct {
 	*Mover
 	move
 	request  Request
@@ -53,15 +53,15 @@ type copier struct {
 	outgoing []uint64                         // the account's messages among those
 }
 
-func newCopier(m *Mover, v move, r Request) *copier {
-	return &copier{
+func newReplicator(m *Mover, v move, r Request) *replicator {
+	return &replicator{
 		Mover: m, move: v, request: r, limit: rateLimit{rate: r.Rate}, modSeqs: map[covey.MailboxID]covey.ModSeq{},
 		retained: storage.MoveQuery{Account: v.account, Part: storage.MoveRetained},
 		queued:   storage.MoveQuery{Account: v.account, Part: storage.MoveQueued},
 	}
 }
 
-func (c *copier) run(ctx context.Context) error {
+func (c *replicator) run(ctx context.Context) error {
 	// Other moves are excluded only from now on. After one of them, the directory would ignore this one.
 	if moved, err := c.recorded(ctx, c.move); err != nil {
 		return err
@@ -95,14 +95,14 @@ func (c *copier) run(ctx context.Context) error {
 }
 
 // advanced records that a request has ended.
-func (c *copier) advanced() {
+func (c *replicator) advanced() {
 	if c.watchdog != nil {
 		c.watchdog.Reset(stallTimeout)
 	}
 }
 
 // copyFrozen copies what is left once the account is frozen.
-func (c *copier) copyFrozen(ctx context.Context) error {
+func (c *replicator) copyFrozen(ctx context.Context) error {
 	if err := c.pass(ctx); err != nil {
 		return err
 	}
@@ -119,12 +119,30 @@ func (c *copier) copyFrozen(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := c.verifyRetained(ctx); err != nil {
+		return err
+	}
 	// A standby's shards lag independently. After a takeover, its source could have deleted the
 	// account while its destination has only a part.
 	return c.cfg.AwaitStandbys(ctx, c.to)
 }
 
-func (c *copier) setTotals(source storage.MoveSource) {
+// verifyRetained compares the shards' counters of deleted mail, as the destination has done for each
+// folder. The error makes Move start again, because an entry may have expired there first.
+func (c *replicator) verifyRetained(ctx context.Context) error {
+	copied, err := c.cfg.Mail.RetainedTotal(ctx, c.destination())
+	if err != nil {
+		return err
+	}
+	original, err := c.cfg.Mail.RetainedTotal(ctx, c.source())
+	c.advanced()
+	if copied.Messages < original.Messages {
+		return covey.Errorf(covey.Conflict, "the copy has %d deleted messages, but the original has %d", copied.Messages, original.Messages)
+	}
+	return err
+}
+
+func (c *replicator) setTotals(source storage.MoveSource) {
 	p := &c.progress
 	p.TotalMessages, p.TotalBytes = source.Retained.Messages, source.Retained.Bytes
 	for _, box := range source.Mailboxes {
@@ -133,13 +151,13 @@ func (c *copier) setTotals(source storage.MoveSource) {
 	c.report()
 }
 
-func (c *copier) report() {
+func (c *replicator) report() {
 	p := c.progress
 	p.Messages, p.Bytes = min(p.Messages, p.TotalMessages), min(p.Bytes, p.TotalBytes) // some may have been deleted
 	c.request.Progress(p)
 }
 
-func (c *copier) catchUpAndFreeze(ctx context.Context) error {
+func (c *replicator) catchUpAndFreeze(ctx context.Context) error {
 	for n := 1; ; n++ {
 		if n == 3 { // mail may arrive faster than the limit allows
 			c.limit.rate = 0
@@ -175,7 +193,7 @@ func (c *copier) catchUpAndFreeze(ctx context.Context) error {
 
 // copyInOrder copies the account's bodies in ascending order. Conversations are sorted by body ID,
 // so the destination must assign its IDs in the same order.
-func (c *copier) copyInOrder(ctx context.Context, source storage.MoveSource) error {
+func (c *replicator) copyInOrder(ctx context.Context, source storage.MoveSource) error {
 	queries := []storage.MoveQuery{{Part: storage.MoveRetained}}
 	for _, box := range source.Mailboxes {
 		if box.Messages > 0 {
@@ -211,7 +229,7 @@ func (c *copier) copyInOrder(ctx context.Context, source storage.MoveSource) err
 }
 
 // pass copies the messages and retained entries that have changed since the previous pass.
-func (c *copier) pass(ctx context.Context) error {
+func (c *replicator) pass(ctx context.Context) error {
 	source, err := c.cfg.Mail.MoveSource(ctx, c.source())
 	if err != nil {
 		return err
@@ -249,7 +267,7 @@ func (c *copier) pass(ctx context.Context) error {
 }
 
 // pages calls fn for each page of a query, and leaves the query at the end of the list.
-func (c *copier) pages(ctx context.Context, q *storage.MoveQuery, fn func(storage.MovePage) error) error {
+func (c *replicator) pages(ctx context.Context, q *storage.MoveQuery, fn func(storage.MovePage) error) error {
 	for {
 		p, err := c.cfg.Mail.MovePage(ctx, c.from, *q)
 		if err != nil {
@@ -263,7 +281,7 @@ func (c *copier) pages(ctx context.Context, q *storage.MoveQuery, fn func(storag
 	}
 }
 
-func (c *copier) copyPart(ctx context.Context, q *storage.MoveQuery) error {
+func (c *replicator) copyPart(ctx context.Context, q *storage.MoveQuery) error {
 	return c.pages(ctx, q, func(p storage.MovePage) error {
 		if err := c.copyMissing(ctx, p.Bodies); err != nil {
 			return err
@@ -279,13 +297,13 @@ func (c *copier) copyPart(ctx context.Context, q *storage.MoveQuery) error {
 	})
 }
 
-func (c *copier) nextBatch(rows []byte) storage.MoveRows {
+func (c *replicator) nextBatch(rows []byte) storage.MoveRows {
 	c.batch++
 	return storage.MoveRows{Account: c.account, Move: c.id, Batch: c.batch, Rows: rows}
 }
 
 // applyAll proposes commands to the destination without waiting for each one.
-func (c *copier) applyAll(ctx context.Context, cmds []storage.Command) error {
+func (c *replicator) applyAll(ctx context.Context, cmds []storage.Command) error {
 	results, err := c.cfg.Mail.ApplyIdempotent(ctx, c.to, cmds...)
 	c.advanced()
 	for _, r := range results {

@@ -185,7 +185,7 @@ func (m *Mover) attempt(ctx context.Context, r Request, v move) (err error) {
 	if v.id, err = m.cfg.Mail.NewDeliveryID(ctx, v.from); err != nil {
 		return err
 	}
-	c := newCopier(m, v, r)
+	c := newReplicator(m, v, r)
 	if err = m.whileLeaving(ctx, v, c.run); err == nil {
 		v.batch = c.batch
 		if err = m.apply(ctx, v.from, v.step(storage.MoveDepart)); err == nil {

@@ -2,16 +2,13 @@ package move
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
-	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/internal/service/copier"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -85,12 +82,14 @@ func (m *Mover) evict(ctx context.Context, v move) (err error) {
 	if v.id, err = m.cfg.Mail.NewDeliveryID(ctx, v.from); err != nil {
 		return err
 	}
-	merge := merger{mail: m.cfg.Mail, move: v, dates: map[dateAndSize]bool{}, have: map[messageSum]bool{}}
+	var added int
 	err = m.whileLeaving(ctx, v, func(ctx context.Context) error {
 		if err := m.apply(ctx, v.from, v.step(storage.MoveFreeze)); err != nil {
 			return err
 		}
-		if err := merge.run(ctx); err != nil {
+		var err error
+		added, err = m.merge(ctx, v)
+		if err != nil {
 			return err
 		}
 		// Two shards must never each delete their copy in favor of the other.
@@ -113,142 +112,39 @@ func (m *Mover) evict(ctx context.Context, v move) (err error) {
 		}
 	}
 	m.cfg.Logger.Warn("merged a stray copy of an account into its shard",
-		"account", uint64(v.account), "from", uint32(v.from), "to", uint32(v.to), "messages", merge.added)
+		"account", uint64(v.account), "from", uint32(v.from), "to", uint32(v.to), "messages", added)
 	return m.clean(ctx, v.source())
 }
 
-// A merger appends the messages of the source that the destination has neither in a folder nor
-// among its retained mail. It can be run again.
-type merger struct {
-	mail *transfer.Client
-	move
-	dates map[dateAndSize]bool // of the source's messages; only those that match are read in the destination
-	have  map[messageSum]bool
-	added int
-}
-
-type dateAndSize struct{ date, size int64 }
-
-// A messageSum identifies a message by its date and content, because UIDs may have been reused.
-type messageSum struct {
-	date    int64
-	content [sha256.Size]byte
-}
-
-func (g *merger) run(ctx context.Context) error {
-	err := g.eachBatch(ctx, g.source(), func(_ string, list []storage.Message) error {
-		for _, msg := range list {
-			g.dates[dateAndSize{msg.Date.Unix(), msg.Size}] = true
-		}
-		return nil
-	})
+// merge appends the messages of the source that the destination has neither in a folder nor among its
+// retained mail, and verifies the result. It can be run again.
+func (m *Mover) merge(ctx context.Context, v move) (added int, err error) {
+	mail := m.cfg.Mail
+	verifier := copier.Verifier{Mail: mail, From: v.source(), To: v.destination(), Compare: copier.SameDelivery}
+	if _, err := verifier.Mark(ctx); err != nil {
+		return 0, err
+	}
+	boxes, err := copier.Mailboxes(ctx, mail, v.source())
 	if err != nil {
-		return err
+		return 0, err
 	}
-	remember := func(_ string, list []storage.Message) error {
-		list = slices.DeleteFunc(list, func(msg storage.Message) bool { return !g.dates[dateAndSize{msg.Date.Unix(), msg.Size}] })
-		return g.eachSum(ctx, g.to, list, func(_ storage.Message, sum messageSum) { g.have[sum] = true })
+	var source []copier.Folder
+	for _, box := range boxes {
+		source = append(source, copier.Folder{Name: box.Name, Subscribed: box.Subscribed, Messages: copier.FromMailbox(mail, v.source(), box, nil)})
 	}
-	if err := g.eachBatch(ctx, g.destination(), remember); err != nil {
-		return err
-	}
-	err = g.mail.EachRetained(ctx, g.destination(), storage.RetainedFilter{}, func(entries []storage.Retained) error {
-		var list []storage.Message
-		for _, e := range entries {
-			if !e.IsFolder() {
-				list = append(list, e.Message)
-			}
+	count := func(_ *copier.Folder, _ *copier.Message, o copier.Outcome) error {
+		if o.State == copier.Stored {
+			added++
 		}
-		return remember("", list)
-	})
+		return o.Err
+	}
+	err = copier.Copy(ctx, mail, source, v.destination(), copier.Options{Compare: copier.SameDelivery, KeepDeletions: true, Report: count})
 	if err != nil {
-		return err
+		return added, err
 	}
-	return g.eachBatch(ctx, g.source(), func(folder string, list []storage.Message) error { return g.addMissing(ctx, folder, list) })
-}
-
-// eachBatch calls fn with the messages of each of an account's folders, in batches.
-func (g *merger) eachBatch(ctx context.Context, a transfer.Account, fn func(folder string, list []storage.Message) error) error {
-	listing, err := g.mail.Folders(ctx, a)
-	if err != nil {
-		return err
+	missing, err := verifier.Missing(ctx)
+	if missing > 0 {
+		return added, covey.Errorf(covey.Corrupt, "after the merge, shard %d lacks %d of the stray copy's messages", v.to, missing)
 	}
-	for _, box := range listing.Folders {
-		if box.Messages == 0 {
-			continue
-		}
-		var list []storage.Message
-		err := g.mail.Messages(ctx, a, box.ID, 0, func(msg *storage.Message) (err error) {
-			if list = append(list, *msg); len(list) == pagesize.Of(bodyBatch) {
-				list, err = nil, fn(box.Name, list)
-			}
-			return err
-		})
-		if err == nil {
-			err = fn(box.Name, list)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (g *merger) eachBody(ctx context.Context, shard covey.ShardID, list []storage.Message, fn func(storage.Message, io.Reader) error) error {
-	var ids []covey.BodyID
-	for _, msg := range list {
-		ids = append(ids, msg.Body)
-	}
-	return g.mail.Bodies(ctx, shard, ids, func(_ covey.BodyID, r io.Reader) error {
-		msg := list[0]
-		list = list[1:]
-		return fn(msg, r)
-	})
-}
-
-func (g *merger) eachSum(ctx context.Context, shard covey.ShardID, list []storage.Message, fn func(storage.Message, messageSum)) error {
-	return g.eachBody(ctx, shard, list, func(msg storage.Message, r io.Reader) error {
-		h := sha256.New()
-		h.Write(msg.Prefix)
-		if _, err := io.Copy(h, r); err != nil {
-			return err
-		}
-		fn(msg, messageSum{msg.Date.Unix(), [sha256.Size]byte(h.Sum(nil))})
-		return nil
-	})
-}
-
-func (g *merger) addMissing(ctx context.Context, folder string, list []storage.Message) error {
-	var missing []storage.Message
-	err := g.eachSum(ctx, g.from, list, func(msg storage.Message, sum messageSum) {
-		if !g.have[sum] {
-			missing = append(missing, msg)
-		}
-	})
-	if err != nil || len(missing) == 0 {
-		return err
-	}
-	results, err := g.mail.ApplyIdempotent(ctx, g.to, storage.CreateMailbox{Account: g.account, Name: folder, Time: time.Now(), IfMissing: true})
-	if err != nil {
-		return err
-	} else if results[0].Err != nil {
-		return results[0].Err
-	}
-	appender := g.mail.NewAppender(g.destination(), results[0].Mailbox)
-	var rejected error
-	done := func(s transfer.Stored) {
-		if g.added++; s.Err != nil {
-			rejected = s.Err
-		}
-	}
-	err = g.eachBody(ctx, g.from, missing, func(msg storage.Message, r io.Reader) error {
-		return appender.Add(ctx, transfer.NewMessage{Flags: msg.Flags, Date: msg.Date, Prefix: msg.Prefix, Done: done}, r)
-	})
-	if err == nil {
-		err = appender.Flush(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	return rejected
+	return added, err
 }

@@ -3,8 +3,8 @@
 //
 // A request is a directory.MailCopy. The directory's leader runs the requests one at a time, so a new
 // leader continues them. The stored progress is only for display: what is left to copy is found by
-// comparing the contents of the two mailboxes (package inventory), and a copy is verified when that
-// comparison finds nothing missing. Memory is 16 bytes per copied message, and a few megabytes of buffers.
+// comparing the contents of the two mailboxes (package copier), and a copy is verified when a
+// copier.Verifier finds nothing missing.
 //
 // Mail can arrive until the moment of removal. The account is therefore only retained at first, even if
 // the cluster keeps no removed accounts, and is compared once more. It cannot be purged until then, and
@@ -21,6 +21,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/service/copier"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -126,8 +127,8 @@ type job struct {
 
 	from     directory.Retained // Removed is zero while the account exists
 	to       directory.Account
-	verified map[folderID]covey.UID // for each folder of the source, the UID below which it is verified
-	saved    time.Time              // when the progress was last stored
+	verifier *copier.Verifier
+	saved    time.Time // when the progress was last stored
 	retry    time.Time
 }
 
@@ -246,8 +247,9 @@ func (j *job) confirm(ctx context.Context) error {
 		return err
 	}
 	moved := from.Shard != j.from.Shard || to.Shard != j.to.Shard
-	if j.from, j.to = from, to; moved {
-		j.verified = make(map[folderID]covey.UID)
+	j.from, j.to = from, to
+	if moved {
+		j.verifier = j.newVerifier()
 	}
 	if from.Removed.IsZero() { // afterwards, stopping would only leave mail behind
 		if err := j.cfg.Authorize(ctx, j.MailCopy, from.Account, to); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -31,6 +32,7 @@ type fixture struct {
 	dir      *directory.Service
 	shards   *mailboxtest.Cluster
 	mail     *transfer.Client
+	copying  *transfer.Client
 	ann, bob directory.Account
 	added    int
 
@@ -113,8 +115,11 @@ func (f *fixture) request(remove bool) {
 	f.check(f.dir.StartMailCopy(f.t.Context(), directory.MailCopy{From: f.ann.ID, To: f.bob.ID, Folder: folder, Remove: remove}))
 }
 
-// run makes one attempt on a node that has just become the leader.
-func (f *fixture) run() {
+// client returns the copy's client. A new one would wait for the lock of a failed attempt.
+func (f *fixture) client() *transfer.Client {
+	if f.copying != nil {
+		return f.copying
+	}
 	server := transfertest.Server(f.shards)
 	mail := transfer.NewClient(func(ctx context.Context, shard covey.ShardID, request []byte) ([]byte, error) {
 		if f.beforeWrite != nil && transfer.Writes(request) {
@@ -123,8 +128,14 @@ func (f *fixture) run() {
 		return server.Serve(ctx, shard, request)
 	})
 	mail.RetryTimeout = 0
+	f.copying = mail
+	return mail
+}
+
+// run makes one attempt on a node that has just become the leader.
+func (f *fixture) run() {
 	s := New(Config{
-		Directory: f.dir, Mail: mail, Leads: func() bool { return true }, Explain: error.Error, Logger: slog.New(slog.DiscardHandler),
+		Directory: f.dir, Mail: f.client(), Leads: func() bool { return true }, Explain: error.Error, Logger: slog.New(slog.DiscardHandler),
 		Authorize: func(context.Context, directory.MailCopy, directory.Account, directory.Account) error { return f.denied },
 		ReviewScheduled: func(context.Context, covey.ShardID) error {
 			if f.review == nil {
@@ -190,7 +201,10 @@ func TestResumesWithoutDuplicates(t *testing.T) {
 		})
 		f.request(true)
 		f.run()
-		if failed = commands.Load() >= n; failed {
+		c, err := f.dir.MailCopyOf(f.ann.ID)
+		f.check(err)
+		failed = c.Running() // the last command only releases the lock
+		if failed || commands.Load() > n {
 			f.expect(directory.CopyWaiting, "unavailable")
 		}
 		f.shards.Fail(nil)
@@ -203,12 +217,13 @@ func TestResumesWithoutDuplicates(t *testing.T) {
 
 // A former leader stalls just before it stores messages, and continues after its successor has finished.
 func TestTwoLeadersStoreEachMessageOnce(t *testing.T) {
-	for stallAt := int64(1); stallAt <= 4; stallAt++ {
+	for stallAt := int64(1); stallAt <= 5; stallAt++ {
 		f := newFixture(t)
 		f.request(false)
 		var writes atomic.Int64
 		f.beforeWrite = func() {
 			if writes.Add(1) == stallAt {
+				f.apply(f.bob, storage.ChangeRecords{Account: f.bob.ID, Changes: []storage.RecordChange{{Op: storage.DropRecords, Kind: storage.ImportRecord}}}) // the lock times out
 				f.run()
 			}
 		}
@@ -353,4 +368,37 @@ func TestColleagueOfRunningCopyIsInUse(t *testing.T) {
 	}
 	f.run()
 	f.check(f.dir.CheckNotReceiving(f.bob.ID))
+}
+
+func TestTwinsKeepTheirFolders(t *testing.T) {
+	f := newSmallFixture(t)
+	f.request(false)
+	f.run()
+	f.add(f.ann, "Clients", "twin")
+	f.beforeRetain = func() { f.add(f.ann, "Work/2025", "twin") }
+	f.request(true)
+	f.run()
+	f.expect(directory.CopyRemoved, "")
+	f.expectComplete()
+}
+
+// The copier is told that everything is stored, but the colleague's copies vanish.
+func TestVerificationReadsTheColleaguesMail(t *testing.T) {
+	f := newSmallFixture(t)
+	f.add(f.bob, folder+"/INBOX")
+	box := f.apply(f.bob, storage.CreateMailbox{Account: f.bob.ID, Name: folder + "/INBOX", IfMissing: true}).Mailbox
+	f.beforeWrite = func() {
+		f.apply(f.bob, storage.Expunge{Account: f.bob.ID, Mailbox: box.ID, UIDs: []storage.UIDRange{{First: 3, Last: 99}}})
+	}
+	f.request(true)
+	f.run()
+	f.expect(directory.CopyWaiting, "keep changing")
+}
+
+func newSmallFixture(t *testing.T) *fixture {
+	pagesize.Set(t, 2)
+	f := newFixture(t)
+	f.apply(f.ann, storage.DeleteMailbox{Account: f.ann.ID, Name: "Work/2025"}) // its large message would take thousands of pages
+	f.add(f.ann, "Work/2025", "twin", "a", "b", "c", "d")
+	return f
 }

@@ -162,8 +162,7 @@ func (s *shardMerge) run(ctx context.Context) error {
 		return err
 	}
 	err := s.old.Mail.Fingerprints(ctx, s.id, func(f storage.Fingerprint) error {
-		list := func(fn func(*message) error) error { return s.eachNew(ctx, f.Account, fn) }
-		if err := s.mergeAccount(ctx, f.Account, list); err != nil {
+		if err := s.mergeFolders(ctx, f.Account); err != nil {
 			return err
 		}
 		if err := s.mergeSnoozes(ctx, f.Account); err != nil {

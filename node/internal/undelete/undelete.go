@@ -38,7 +38,7 @@ func (s *Service) Undelete(ctx context.Context, r admin.UndeleteRequest) (admin.
 	if u.report.Into != nil {
 		owner, err = *u.report.Into, u.copyAll(ctx)
 	} else if err = s.reviveIfRemoved(ctx, &u); err == nil {
-		err = u.client.EachRetained(ctx, mailOf(owner), u.filter, func(list []storage.Retained) error { return u.recover(ctx, list) })
+		err = u.recoverAll(ctx)
 	}
 	if err != nil {
 		return u.report, err
@@ -128,13 +128,23 @@ type undeletion struct {
 
 // count records a recovered message or folder.
 func (u *undeletion) count(e *storage.Retained) {
-	(*storage.RetainedTotal)(&u.report.DeletedTotal).Add(e)
-	f := u.folders[e.Folder]
-	if f.Name = e.Folder; !e.IsFolder() {
-		f.Messages++
-		f.Bytes += e.Message.Size
+	if e.IsFolder() {
+		u.countFolder(e.Folder)
+	} else {
+		u.countMessage(e.Folder, e.Message.Size)
 	}
-	u.folders[e.Folder] = f
+}
+
+func (u *undeletion) countFolder(name string) {
+	u.report.Folders++
+	u.folders[name] = cmp.Or(u.folders[name], admin.UndeletedFolder{Name: name})
+}
+
+func (u *undeletion) countMessage(folder string, size int64) {
+	u.report.Messages++
+	u.report.Bytes += size
+	f := u.folders[folder]
+	u.folders[folder] = admin.UndeletedFolder{Name: folder, Messages: f.Messages + 1, Bytes: f.Bytes + size}
 }
 
 // fail records a message or folder that could not be recovered.
@@ -142,6 +152,18 @@ func (u *undeletion) fail(folder string, err error) {
 	if u.report.Failed++; u.report.Error == "" {
 		u.report.Error = fmt.Sprintf("folder %q: %v", folder, err)
 	}
+}
+
+// recoverAll locks the account, because a restore may be about to replace the same entries.
+func (u *undeletion) recoverAll(ctx context.Context) error {
+	a := mailOf(u.report.Account)
+	run := func(ctx context.Context) error {
+		return u.client.EachRetained(ctx, a, u.filter, func(list []storage.Retained) error { return u.recover(ctx, list) })
+	}
+	if u.report.DryRun {
+		return run(ctx)
+	}
+	return u.client.Exclusive(ctx, a, run)
 }
 
 // recover recovers entries within their own account. An entry that the shard rejects stays retained.

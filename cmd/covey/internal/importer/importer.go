@@ -111,13 +111,26 @@ func (r *run) importAccount(ctx context.Context, job Job, result *Result) error 
 		return err
 	}
 	to := migrate.Destination{Client: r.transfer, Account: transfer.Account{ID: user.ID, Shard: user.Shard}}
-	if !r.Options.DryRun {
-		unlock, err := lockAccount(r.DataDir, to.Account)
+	if r.Options.DryRun {
+		return r.runPass(ctx, job, to, user, result)
+	}
+	unlock, err := lockAccount(r.DataDir, to.Account)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return r.transfer.Exclusive(ctx, to.Account, func(ctx context.Context) error {
+		// The import that held the lock may have opened or closed the account.
+		now, err := ops.UserShow.Call(ctx, r.Admin, admin.Name{Name: job.Address})
 		if err != nil {
 			return err
 		}
-		defer unlock()
-	}
+		user.Migrating = now.Migrating
+		return r.runPass(ctx, job, to, user, result)
+	})
+}
+
+func (r *run) runPass(ctx context.Context, job Job, to migrate.Destination, user admin.User, result *Result) error {
 	result.Migrating = user.Migrating
 	var warnings []string
 	src, name, err := r.Open(job, func(text string) {

@@ -9,8 +9,8 @@ import (
 	"github.com/covey-mail/covey/transfer"
 )
 
-// lockAccount keeps two commands on one node from importing into the same account, which would
-// store messages twice. It locks the byte of the data directory whose offset is the account's ID,
+// lockAccount keeps two commands on one node from importing into the same account, even if one is
+// too old for transfer.Client.Exclusive. It locks the byte of the data directory whose offset is the account's ID,
 // so it needs no file, and a killed command leaves nothing behind. A directory allows only shared
 // locks, so each command takes one and then checks for another.
 func lockAccount(dir *os.File, a transfer.Account) (unlock func(), err error) {

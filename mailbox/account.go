@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -177,7 +176,7 @@ func (a *Account) Delete(ctx context.Context, name string) error {
 		return err
 	}
 	s, retain := bulkChange{a: a}, a.retention()
-	if box, err := r.Mailbox(a.id, name); err == nil && box.Messages > pagesize.Of(batchSize) && box.Name != storage.Inbox {
+	if box, err := r.Mailbox(a.id, name); err == nil && box.Messages > batchSize() && box.Name != storage.Inbox {
 		if err := s.empty(ctx, r, box, retain); err != nil {
 			_, err = s.result(err)
 			return err
@@ -204,7 +203,7 @@ func (a *Account) Rename(ctx context.Context, from, to string) error {
 	if err := a.trackValidity(ctx, r); err != nil {
 		return err
 	}
-	if box, err := r.Mailbox(a.id, from); err == nil && box.Messages > pagesize.Of(batchSize) && box.Name == storage.Inbox {
+	if box, err := r.Mailbox(a.id, from); err == nil && box.Messages > batchSize() && box.Name == storage.Inbox {
 		return a.moveInbox(ctx, r, box, to)
 	}
 	return a.propose(ctx, storage.RenameMailbox{Account: a.id, From: from, To: to, Time: a.s.cfg.Now()})

@@ -14,7 +14,7 @@ import (
 
 // batchSize is the number of messages that one command changes. Applying the command blocks the
 // shard for about 50 ms; other commands run between batches.
-const batchSize = 1000
+func batchSize() uint32 { return uint32(pagesize.Of(1000)) }
 
 // outcomeTimeout bounds the wait for a command's definite outcome. After that, the result is
 // covey.Unknown.
@@ -73,7 +73,7 @@ type bulkChange struct {
 func (s *bulkChange) forEachBatch(ctx context.Context, uids []storage.UIDRange, cmd func([]storage.UIDRange) storage.Command) error {
 	for first := true; first || len(uids) > 0; first = false {
 		var batch []storage.UIDRange
-		batch, uids = storage.Take(uids, pagesize.Of(batchSize))
+		batch, uids = storage.Take(uids, batchSize())
 		if err := s.do(ctx, cmd(batch)); err != nil {
 			return err
 		}
@@ -119,7 +119,7 @@ func (s *bulkChange) empty(ctx context.Context, r storage.Reader, box storage.Ma
 	_, uids, _, err := r.View(s.a.id, box.ID)
 	for err == nil && len(uids) > 0 {
 		var batch []storage.UIDRange
-		batch, uids = storage.Take(uids, pagesize.Of(batchSize))
+		batch, uids = storage.Take(uids, batchSize())
 		if current, err := r.Mailbox(s.a.id, box.Name); err != nil || current.ID != box.ID {
 			return covey.Errorf(covey.Conflict, "mailbox %q was renamed or deleted", box.Name)
 		}
@@ -135,7 +135,7 @@ func (s *bulkChange) undo(ctx context.Context) error {
 	for rest := s.total.Placed; len(rest) > 0; {
 		box, n := rest[0].Mailbox, 0
 		var uids []storage.UIDRange
-		for ; n < min(len(rest), pagesize.Of(batchSize)) && rest[n].Mailbox == box; n++ {
+		for ; n < min(len(rest), int(batchSize())) && rest[n].Mailbox == box; n++ {
 			uids = append(uids, storage.UIDRange{First: rest[n].UID, Last: rest[n].UID})
 		}
 		rest = rest[n:]

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
@@ -66,7 +65,7 @@ func (v *View) recordOwnChanges(changes []covey.ModSeq, reported bool) {
 // checkKeywordLimit rejects a multi-batch change up front if it would give a message too many
 // keywords, so that it does not fail halfway.
 func (v *View) checkKeywordLimit(ctx context.Context, f Flags) error {
-	if f.Op != storage.AddFlags || len(f.Flags.Keywords) == 0 || uidset.Count(f.UIDs) <= pagesize.Of(batchSize) {
+	if f.Op != storage.AddFlags || len(f.Flags.Keywords) == 0 || uidset.Count(f.UIDs) <= batchSize() {
 		return nil
 	}
 	return v.Messages(ctx, storage.Query{UIDs: f.UIDs}, func(m *storage.Message) error {
@@ -127,7 +126,7 @@ func (f *Flags) satisfiedBy(m covey.Flags) bool {
 // ExpungeDeleted removes the messages in uids that have the \Deleted flag. The next Poll reports
 // them. After covey.Unknown, only some may have been removed.
 func (v *View) ExpungeDeleted(ctx context.Context, uids []storage.UIDRange) (*storage.Result, error) {
-	if uidset.Count(uids) > pagesize.Of(batchSize) {
+	if uidset.Count(uids) > batchSize() {
 		marked := []storage.UIDRange{}
 		err := v.Messages(ctx, storage.Query{UIDs: uids}, func(m *storage.Message) error {
 			if m.Flags.System&covey.Deleted != 0 {
@@ -205,7 +204,7 @@ func (v *View) Copy(ctx context.Context, uids []storage.UIDRange, to string) (*s
 
 // checkCopyQuota rejects a multi-batch copy up front if it would exceed the quota.
 func (v *View) checkCopyQuota(ctx context.Context, uids []storage.UIDRange) error {
-	if v.a.quota == 0 || uidset.Count(uids) <= pagesize.Of(batchSize) {
+	if v.a.quota == 0 || uidset.Count(uids) <= batchSize() {
 		return nil
 	}
 	used, err := v.a.Usage(ctx)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/storage"
@@ -54,6 +55,17 @@ func TestOnlyDeletionsByTheUserAreRetained(t *testing.T) {
 	for range 4 {
 		add()
 	}
+	changeLock := func(op storage.RecordOp) {
+		lock := storage.RecordChange{Op: op, Kind: storage.ImportRecord, Key: fixedtext.CopyLockKey}
+		if _, err := c.Propose(ctx, 1, storage.ChangeRecords{Account: 1, Time: c.Now(), Changes: []storage.RecordChange{lock}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	changeLock(storage.PutRecord)
+	if _, err := a.Undelete(ctx, func(*storage.Retained) bool { return true }); !errors.Is(err, covey.InUse) {
+		t.Errorf("undelete during a restore: %v", err)
+	}
+	changeLock(storage.DropRecord)
 	done, err := a.Undelete(ctx, func(*storage.Retained) bool { return true })
 	if done.Messages != 1 || !errors.Is(err, covey.OverQuota) {
 		t.Errorf("recovered %+v, error %v; want one message and then OverQuota", done, err)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
@@ -100,7 +99,7 @@ func (a *Account) Wake(ctx context.Context, now time.Time) (moved int, err error
 	}
 	for _, list := range s.folders {
 		due := slices.DeleteFunc(list, func(m snoozedMessage) bool { return !isDue(m.key) })
-		for batch := range slices.Chunk(due, pagesize.Of(batchSize)) {
+		for batch := range slices.Chunk(due, int(batchSize())) {
 			n, err := a.returnToInbox(ctx, batch)
 			if moved += n; err != nil {
 				return moved, err

@@ -43,7 +43,7 @@ const (
 	PersonRecord                            // a contact; since directory.LevelWriting
 	FilterRecord                            // mail filters; see package rules
 	ReplyRecord                             // a vacation reply: pending if the record has a value, otherwise sent; see delivery/filter
-	ImportRecord                            // what earlier imports brought; see package migrate; since directory.LevelBackup
+	ImportRecord                            // what earlier imports brought (package migrate), and the lock of package transfer; since directory.LevelBackup
 	LessonRecord                            // what the account taught the spam filter; see inbound/spam; since directory.LevelInbound
 
 	// See package junk; since directory.LevelInbound.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/storage"
@@ -34,7 +33,6 @@ func inWorld(t *testing.T, fn func(*world)) {
 
 // inEmptyWorld runs a test with an account that only the test changes.
 func inEmptyWorld(t *testing.T, fn func(*world)) {
-	pagesize.Set(t, 2)
 	c := mailboxtest.New(t, 4)
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, c: c, server: transfertest.Server(c), rand: rand.New(rand.NewPCG(1, 1)), home: 1, objects: map[string]string{}}

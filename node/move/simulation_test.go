@@ -39,7 +39,8 @@ type world struct {
 	c      *mailboxtest.Cluster
 	server *transfer.Server
 
-	quiet bool // the account does not change between a mover's requests
+	quiet      bool // the account does not change between a mover's requests
+	maxChanges int  // after which it is quiet; 0 for no limit
 
 	mu      sync.Mutex // guards the fields below, and makes each change atomic
 	rand    *rand.Rand
@@ -91,7 +92,7 @@ func (w *world) mover(requests int) *Mover {
 		if requests--; requests < 0 {
 			return nil, covey.Errorf(covey.Internal, "crashed")
 		}
-		if w.rand.IntN(4) == 0 && !w.quiet {
+		if w.rand.IntN(4) == 0 && !w.quiet && (w.maxChanges == 0 || w.n < w.maxChanges) {
 			w.change()
 		}
 		response, err := w.server.Serve(ctx, shard, request)
@@ -255,7 +256,6 @@ func (w *world) check() {
 func TestSimulation(t *testing.T) {
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			pagesize.Set(t, []int{2, 0, 0, 3}[seed%4]) // crashes come later in a move with the normal sizes
 			open := mailboxtest.New
 			if seed%2 == 1 {
 				open = mailboxtest.OnDisk
@@ -298,4 +298,33 @@ func simulate(t *testing.T, c *mailboxtest.Cluster, seed uint64) {
 		}
 	}
 	w.check()
+}
+
+func TestMoveInSmallPages(t *testing.T) {
+	pagesize.Set(t, 2)
+	inWorld(t, func(w *world) {
+		for _, to := range []covey.ShardID{2, 3} {
+			w.maxChanges = w.n + 50 // the mover would never catch up
+			w.moveTo(to)
+			w.check()
+		}
+	})
+}
+
+func TestMoveNoticesMissingDeletedMail(t *testing.T) {
+	inEmptyWorld(t, func(w *world) {
+		ctx := w.t.Context()
+		w.deliver(1, "a")
+		must(w.c.Propose(ctx, 1, storage.Expunge{
+			Account: user, Mailbox: must(w.reader(1).Mailbox(user, storage.Inbox)).ID,
+			UIDs: []storage.UIDRange{{First: 1, Last: 1}}, Retain: storage.Retention{Time: time.Now()},
+		}))
+		lossy := transfer.NewClient(func(ctx context.Context, shard covey.ShardID, request []byte) ([]byte, error) {
+			must(w.c.Propose(ctx, 2, storage.Purge{IDs: storage.RetainedIDs(must(w.reader(2).OldestRetained(1)))}))
+			return w.server.Serve(ctx, shard, request)
+		})
+		if err := New(Config{Directory: w, Mail: lossy}).Move(ctx, Request{Account: user, To: 2}); !errors.Is(err, covey.Conflict) || w.home != 1 {
+			w.t.Errorf("the account is in shard %d; error %v", w.home, err)
+		}
+	})
 }

@@ -2,12 +2,15 @@ package move
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/transfer"
 )
 
 // deliver stores a message in one shard. All such messages have the same date.
@@ -33,6 +36,7 @@ func (w *world) subjects(shard covey.ShardID) string {
 
 // Shard 1 has forgotten that the account moved to shard 2. It has an old copy, and has accepted mail.
 func TestStrayCopy(t *testing.T) {
+	pagesize.Set(t, 2)
 	for _, trigger := range []string{"the leader's check", "a move"} {
 		t.Run(trigger, func(t *testing.T) {
 			inEmptyWorld(t, func(w *world) {
@@ -84,6 +88,23 @@ func TestMailOfAnAccountThatNeverMovedIsLeftAlone(t *testing.T) {
 		w.deliver(2, "b")
 		if w.runFor(time.Minute); w.subjects(1) != "a" || w.subjects(2) != "b" {
 			w.t.Errorf("the shards have %q and %q", w.subjects(1), w.subjects(2))
+		}
+	})
+}
+
+func TestStrayCopyStaysUnlessVerified(t *testing.T) {
+	inEmptyWorld(t, func(w *world) {
+		w.home, w.version = 2, 1
+		w.deliver(1, "a")
+		w.deliver(2, "b")
+		inbox := must(w.reader(2).Mailbox(user, storage.Inbox)).ID
+		lossy := transfer.NewClient(func(ctx context.Context, shard covey.ShardID, request []byte) ([]byte, error) {
+			must(w.c.Propose(ctx, 2, storage.Expunge{Account: user, Mailbox: inbox, UIDs: []storage.UIDRange{{First: 2, Last: 9}}}))
+			return w.server.Serve(ctx, shard, request)
+		})
+		err := New(Config{Directory: w, Mail: lossy}).repairStray(w.t.Context(), transfer.Account{ID: user, Shard: 1})
+		if !errors.Is(err, covey.Corrupt) || w.subjects(1) != "a" {
+			w.t.Errorf("the stray copy has %q; error %v", w.subjects(1), err)
 		}
 	})
 }

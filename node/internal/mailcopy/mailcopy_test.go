@@ -371,7 +371,8 @@ func TestColleagueOfRunningCopyIsInUse(t *testing.T) {
 }
 
 func TestTwinsKeepTheirFolders(t *testing.T) {
-	f := newSmallFixture(t)
+	pagesize.Set(t, 2)
+	f := newFixture(t)
 	f.request(false)
 	f.run()
 	f.add(f.ann, "Clients", "twin")
@@ -384,7 +385,8 @@ func TestTwinsKeepTheirFolders(t *testing.T) {
 
 // The copier is told that everything is stored, but the colleague's copies vanish.
 func TestVerificationReadsTheColleaguesMail(t *testing.T) {
-	f := newSmallFixture(t)
+	pagesize.Set(t, 2)
+	f := newFixture(t)
 	f.add(f.bob, folder+"/INBOX")
 	box := f.apply(f.bob, storage.CreateMailbox{Account: f.bob.ID, Name: folder + "/INBOX", IfMissing: true}).Mailbox
 	f.beforeWrite = func() {
@@ -393,12 +395,4 @@ func TestVerificationReadsTheColleaguesMail(t *testing.T) {
 	f.request(true)
 	f.run()
 	f.expect(directory.CopyWaiting, "keep changing")
-}
-
-func newSmallFixture(t *testing.T) *fixture {
-	pagesize.Set(t, 2)
-	f := newFixture(t)
-	f.apply(f.ann, storage.DeleteMailbox{Account: f.ann.ID, Name: "Work/2025"}) // its large message would take thousands of pages
-	f.add(f.ann, "Work/2025", "twin", "a", "b", "c", "d")
-	return f
 }

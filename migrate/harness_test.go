@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -85,7 +86,10 @@ func newAccount(t *testing.T) *account {
 	a := &account{t: t}
 	server := transfertest.Server(mailboxtest.New(t, 1))
 	a.Destination = Destination{Account: transfer.Account{ID: 7, Shard: 1}}
+	var mu sync.Mutex // guards a.requests during a pass, which renews its lock concurrently
 	a.Client = transfer.NewClient(func(ctx context.Context, shard covey.ShardID, request []byte) ([]byte, error) {
+		mu.Lock()
+		defer mu.Unlock()
 		if a.requests < 0 {
 			return nil, errKilled
 		}

@@ -1,15 +1,19 @@
 package migrate
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
+	"github.com/covey-mail/covey/transfer/transfertest"
 )
 
 var (
@@ -343,6 +347,21 @@ func FuzzDecodeState(f *testing.F) {
 			if l, err := decodeLedger(f.ledger); err == nil {
 				l.find(7)
 			}
+		}
+	})
+}
+
+func TestImportIsRejectedDuringAnotherCopy(t *testing.T) {
+	shards := mailboxtest.New(t, 1)
+	synctest.Test(t, func(t *testing.T) {
+		a := &account{t: t, Destination: Destination{transfertest.Client(shards), transfer.Account{ID: 7, Shard: 1}}}
+		s, _, _ := oldServer()
+		err := a.Client.Exclusive(t.Context(), a.Account, func(context.Context) error {
+			_, err := a.try(s, more)
+			return err
+		})
+		if !errors.Is(err, covey.InUse) || a.migrating {
+			t.Errorf("error %v, closed %v; want InUse and an open account", err, a.migrating)
 		}
 	})
 }

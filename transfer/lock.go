@@ -126,8 +126,15 @@ func (l *lock) release(ctx context.Context) {
 	l.c.ended.Store(l.token)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockReleaseTimeout)
 	defer cancel()
-	if r, _ := l.read(ctx); string(r.Value) == l.token {
-		_ = l.change(ctx, storage.RecordChange{Op: storage.DropRecord, Version: r.Version})
+	for {
+		r, _ := l.read(ctx)
+		if string(r.Value) != l.token {
+			return
+		}
+		err := l.change(ctx, storage.RecordChange{Op: storage.DropRecord, Version: r.Version})
+		if !errors.Is(err, covey.Conflict) { // with a renewal that was still in flight
+			return
+		}
 	}
 }
 

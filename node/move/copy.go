@@ -45,6 +45,7 @@ type replicator struct {
 	progress Progress
 	limit    rateLimit
 	frozen   time.Time
+	deleted  int64       // retained messages of the source, as of the last pass
 	watchdog *time.Timer // set once the account is frozen
 
 	modSeqs  map[covey.MailboxID]covey.ModSeq // the destination has all changes up to these
@@ -130,12 +131,15 @@ func (c *replicator) copyFrozen(ctx context.Context) error {
 // verifyRetained compares the shards' counters of deleted mail, as the destination has done for each
 // folder. The error makes Move start again, because an entry may have expired there first.
 func (c *replicator) verifyRetained(ctx context.Context) error {
+	if c.deleted == 0 {
+		return nil
+	}
+	defer c.advanced()
 	copied, err := c.cfg.Mail.RetainedTotal(ctx, c.destination())
-	if err != nil {
+	if err != nil || copied.Messages >= c.deleted {
 		return err
 	}
-	original, err := c.cfg.Mail.RetainedTotal(ctx, c.source())
-	c.advanced()
+	original, err := c.cfg.Mail.RetainedTotal(ctx, c.source()) // some may have expired since
 	if copied.Messages < original.Messages {
 		return covey.Errorf(covey.Conflict, "the copy has %d deleted messages, but the original has %d", copied.Messages, original.Messages)
 	}
@@ -143,6 +147,7 @@ func (c *replicator) verifyRetained(ctx context.Context) error {
 }
 
 func (c *replicator) setTotals(source storage.MoveSource) {
+	c.deleted = source.Retained.Messages
 	p := &c.progress
 	p.TotalMessages, p.TotalBytes = source.Retained.Messages, source.Retained.Bytes
 	for _, box := range source.Mailboxes {

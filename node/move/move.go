@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -86,8 +87,8 @@ const (
 // being moved elsewhere. Any node may call it. If it is interrupted, the cluster completes the move
 // or rolls it back, and it is safe to call Move again.
 func (m *Mover) Move(ctx context.Context, r Request) error {
-	if m.cfg.Directory.Level() < directory.LevelGrow {
-		return covey.Errorf(covey.Denied, "accounts can be moved only when every node runs this version of Covey; finish the upgrade first (see `covey status`)")
+	if err := feature.AccountMoves.Require(m.cfg.Directory.Level()); err != nil {
+		return err
 	}
 	if n := m.cfg.Directory.Shards(); r.To == covey.DirectoryShard || r.To > n {
 		return covey.Errorf(covey.Invalid, "unknown shard %d: the cluster has shards 1 to %d", r.To, n)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/service/copier"
 	"github.com/covey-mail/covey/storage"
@@ -20,7 +21,7 @@ import (
 // does not wake an idle group.
 func (m *Mover) repairStrays(ctx context.Context, shard covey.ShardID, r storage.Reader) (last error) {
 	const pageSize = 512
-	if m.cfg.Directory.Level() < directory.LevelGrow {
+	if !feature.AccountMoves.On(m.cfg.Directory.Level()) {
 		return nil
 	}
 	for after := covey.AccountID(0); ctx.Err() == nil; {

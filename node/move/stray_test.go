@@ -77,6 +77,7 @@ func (w *world) runFor(d time.Duration) {
 func TestOnlyTheStrayCopyRemains(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.moveTo(2)
+		w.quiet = true // shard 3 must stay empty
 		w.home, w.version = 3, 0
 		w.settleIn(2)
 	})

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -20,12 +20,15 @@ import (
 // Undelete recovers deleted mail or a removed account, or copies the mail to r.Into.
 func (s *Service) Undelete(ctx context.Context, r admin.UndeleteRequest) (admin.Undeleted, error) {
 	u := undeletion{client: transfer.NewClient(s.cfg.Transfer), folders: map[string]admin.UndeletedFolder{}}
-	u.report.DryRun, u.keepIdentical = r.DryRun, s.cfg.Directory.Level() >= directory.LevelOwners
-	switch u.toInbox = r.ToInbox; {
+	level := s.cfg.Directory.Level()
+	u.report.DryRun = r.DryRun
+	u.keepIdentical = feature.IdenticalMessages.On(level)
+	u.toInbox = r.ToInbox
+	switch {
 	case r.ToInbox && r.Into != "":
 		return u.report, covey.Errorf(covey.Invalid, "mail that is copied to another account keeps its folders; use either --into or --to-inbox")
-	case r.ToInbox && s.cfg.Directory.Level() < directory.LevelPeople:
-		return u.report, covey.Errorf(covey.Denied, "recovering mail to the Inbox needs every node to run this version of Covey; finish the upgrade first (see `covey status`)")
+	case r.ToInbox && !feature.UndeleteToInbox.On(level):
+		return u.report, feature.UndeleteToInbox.Err()
 	}
 	var err error
 	if u.filter, err = deletedFilter(r.DeletedRequest); err != nil {

@@ -87,8 +87,8 @@ const (
 // being moved elsewhere. Any node may call it. If it is interrupted, the cluster completes the move
 // or rolls it back, and it is safe to call Move again.
 func (m *Mover) Move(ctx context.Context, r Request) error {
-	if err := feature.AccountMoves.Require(m.cfg.Directory.Level()); err != nil {
-		return err
+	if !feature.AccountMoves.On(m.cfg.Directory.Level()) {
+		return feature.AccountMoves.Denied() // the kind is part of the released API
 	}
 	if n := m.cfg.Directory.Shards(); r.To == covey.DirectoryShard || r.To > n {
 		return covey.Errorf(covey.Invalid, "unknown shard %d: the cluster has shards 1 to %d", r.To, n)

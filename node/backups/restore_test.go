@@ -150,9 +150,12 @@ func TestFailedRestoreAddsNothing(t *testing.T) {
 func TestIncompleteRestoreReleasesItsResourcesAndCanBeRepeated(t *testing.T) {
 	c, budget := newRestoreTest(t), memory.New(1<<30, time.Minute)
 	c.cfg.Reserve = func(ctx context.Context) (*memory.Reservation, error) { return budget.Reserve(ctx, 1<<20) }
-	c.shards.Fail(func(covey.ShardID, storage.Command) error {
+	c.shards.Fail(func(_ covey.ShardID, cmd storage.Command) error {
 		if c.readers() != 1 || budget.Stats().Used == 0 {
 			t.Errorf("during the restore: %d readers, memory %+v", c.readers(), budget.Stats())
+		}
+		if _, isLock := cmd.(storage.ChangeRecords); isLock { // without it, the restore would not start
+			return nil
 		}
 		return covey.DiskFull
 	})

@@ -106,21 +106,27 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 // not running, the error explains how to start it.
 func Call[Resp any](ctx context.Context, c *Client, name string, req any) (Resp, error) {
 	var resp Resp
+	err := c.Do(ctx, name, req, &resp)
+	return resp, err
+}
+
+// Do is like Call, but decodes the response into the value that resp points to.
+func (c *Client) Do(ctx context.Context, name string, req, resp any) error {
 	body, err := json.Marshal(req)
 	if err != nil {
-		return resp, fmt.Errorf("encode %s request: %w", name, err)
+		return fmt.Errorf("encode %s request: %w", name, err)
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://covey/v1/"+name, bytes.NewReader(body))
 	if err != nil {
-		return resp, fmt.Errorf("create %s request: %w", name, err)
+		return fmt.Errorf("create %s request: %w", name, err)
 	}
 	r.Header.Set("Content-Type", "application/json")
 	httpResp, err := c.http.Do(r)
 	if err != nil {
-		return resp, c.explain(err)
+		return c.explain(err)
 	}
 	defer httpResp.Body.Close()
-	return resp, decode(httpResp, &resp)
+	return decode(httpResp, resp)
 }
 
 // maxResponse is the size limit of a response body, in bytes.

@@ -14,8 +14,16 @@ var expectedChange = regexp.MustCompile(`(/directory\.Level|\.(Format)?Version):
 
 // incompatibleChanges returns one line per change. It modifies the types of both arguments.
 func incompatibleChanges(released, current api) []string {
+	lines := compare(released, current)
+	if len(lines) > 0 {
+		return lines
+	}
 	resolveAliases(released, released)
 	resolveAliases(current, released)
+	return compare(released, current)
+}
+
+func compare(released, current api) []string {
 	var lines []string
 	for path, old := range released {
 		if current[path] == nil {
@@ -35,7 +43,7 @@ func incompatibleChanges(released, current api) []string {
 
 // resolveAliases makes each type that was released only under the name of an alias look as if it were
 // declared there. apidiff compares the types of other packages by path and name, so it would otherwise
-// reject a type that has moved, and overlook later changes to it.
+// overlook changes to such a type.
 func resolveAliases(a, released api) {
 	for _, path := range slices.Sorted(maps.Keys(a)) {
 		scope := a[path].Scope()

@@ -40,15 +40,13 @@ func TestIncompatibleChanges(t *testing.T) {
 	}{
 		{"addition", sources{"a": ""}, sources{"a": plain, "b": ""}, ""},
 		{"internal package removed", sources{"a": "", "a/internal": plain}, sources{"a": ""}, ""},
-		{"internal package moved", sources{"a": `import "m/internal/p"; func F(p.T) {}`, "internal/p": plain}, sources{"a": `import "m/internal/x/p"; func F(p.T) {}`, "internal/x/p": plain}, ""},
+		{"internal package moved", sources{"a": `import "m/internal/p"; func F(p.T) {}`, "internal/p": plain}, sources{"a": `import "m/internal/x/p"; func F(p.T) {}`, "internal/x/p": plain}, "F: changed"},
 		{"package removed", sources{"a": "", "b": ""}, sources{"a": ""}, "m/b: package removed"},
 		{"interface method", sources{"a": "type I interface{}"}, sources{"a": "type I interface{ M() }"}, "I.M: added"},
 		{"not comparable", sources{"a": "type T struct{}"}, sources{"a": "type T struct{ f func() }"}, "comparable"},
 		{"new level", sources{"directory": "const Level, FormatVersion = 1, 1"}, sources{"directory": "const Level, FormatVersion = 2, 2"}, ""},
 		{"other constant", sources{"directory": "const LevelKeys = 1"}, sources{"directory": "const LevelKeys = 2"}, "value changed"},
-		{"moved and renamed", sources{"a": plain, "b": user}, sources{"a": alias + "U", "b": user, "internal/x": strings.ReplaceAll(plain, "T", "U")}, ""},
-		{"moved without a field", sources{"a": plain}, sources{"a": alias + "T", "internal/x": "type T struct{}; func (T) M() {}"}, "T.A: removed"},
-		{"moved without a method", sources{"a": plain}, sources{"a": alias + "T", "internal/x": "type T struct{ A int }"}, "T.M: removed"},
+		{"moved and renamed", sources{"a": plain, "b": user}, sources{"a": alias + "U", "b": user, "internal/x": strings.ReplaceAll(plain, "T", "U")}, "T: changed"},
 		{"changed behind a released alias", sources{"a": alias + "T", "internal/x": plain}, sources{"a": alias + "T", "internal/x": "type T struct{}"}, "T.A: removed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

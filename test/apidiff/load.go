@@ -30,14 +30,6 @@ func (p *listedPackage) internal() bool {
 	return strings.Contains(p.ImportPath+"/", "/internal/")
 }
 
-// comparedPath leaves out the location of an internal package, which callers cannot depend on.
-func (p *listedPackage) comparedPath() string {
-	if p.internal() && !p.DepOnly {
-		return "internal/" + p.Name
-	}
-	return p.ImportPath
-}
-
 func (p *listedPackage) importable() bool {
 	return !p.DepOnly && !p.internal() && p.Name != "main" && len(p.GoFiles) > 0
 }
@@ -93,7 +85,7 @@ func (c checker) check(p *listedPackage) (*types.Package, error) {
 		files = append(files, file)
 	}
 	config := types.Config{IgnoreFuncBodies: true, Importer: importer{c.checked, p.ImportMap}}
-	return config.Check(p.comparedPath(), c.fset, files, nil)
+	return config.Check(p.ImportPath, c.fset, files, nil)
 }
 
 type importer struct {

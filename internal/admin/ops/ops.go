@@ -4,19 +4,12 @@
 package ops
 
 import (
-	"context"
-
+	"github.com/covey-mail/covey/internal/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// An Op is the name of an operation that takes a Req and returns a Resp. The name appears on the
-// admin socket and in the audit log, so it never changes.
-type Op[Req, Resp any] string
-
-// Call runs the operation over the admin socket.
-func (op Op[Req, Resp]) Call(ctx context.Context, c *admin.Client, req Req) (Resp, error) {
-	return admin.Call[Resp](ctx, c, string(op), req)
-}
+// An Op is the name of an operation that takes a Req and returns a Resp.
+type Op[Req, Resp any] = ops.Op[Req, Resp]
 
 // The operations.
 const (

@@ -109,8 +109,8 @@ func (s *Service) endHold(ctx context.Context, name string, change admin.Outgoin
 		r.Change = change
 		by.Limit(&r)
 		res, err := s.cfg.Queues.WholeQueue().Change(ctx, r)
-		total.Messages = total.Messages + res.Messages
-		total.Recipients = total.Recipients + res.Recipients
+		total.Messages += res.Messages
+		total.Recipients += res.Recipients
 		return err
 	}
 	if change == admin.DropOutgoing { // first, because the queue holds a message only once it is due

@@ -58,7 +58,7 @@ func describeStandby(id covey.NodeID, shards []admin.Shard, pair pairView) *admi
 			continue
 		}
 		r := sh.Replicas[i]
-		sb.Lag = sb.Lag + r.Lag
+		sb.Lag += r.Lag
 		sb.Silent = sb.Silent || r.Silent
 		if r.Copying || r.Stopped || slices.Contains(sh.Differ, r.Node) || neverReplicated(sh, r) {
 			sb.Incomplete++

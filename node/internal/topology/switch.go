@@ -244,7 +244,7 @@ func checkSpace(id covey.NodeID, free int64, shards []admin.Shard, ratio float64
 	var plain, largest int64
 	for _, sh := range shards {
 		if !hasCopy(sh, id) {
-			plain = plain + sh.LiveData
+			plain += sh.LiveData
 			largest = max(largest, sh.LiveData)
 		}
 	}

@@ -49,22 +49,23 @@ func (v *Verifier) Mark(ctx context.Context) (bool, error) {
 }
 
 // Missing returns the number of marked messages that have no copy or cannot be read. If that is 0, they
-// are verified from now on. Otherwise nothing is.
+// are verified from now on, and their copies may be moved or deleted. Only if a later message is identical
+// to one of them does a failure start the verification over, because the copies cannot be told apart.
 func (v *Verifier) Missing(ctx context.Context) (missing int, err error) {
 	v.sizes = inventory.Sizes{}
 	v.lacking = map[[8]byte]int32{}
 	defer func() { v.lacking = nil }()
 	err = v.eachMarked(ctx, func(box storage.Mailbox, m *transfer.Message) error {
-		if m.UID >= v.Verified(box) {
-			v.sizes.Add(m.Size)
+		if m.UID < v.Verified(box) {
+			return nil
 		}
-		return nil
+		v.sizes.Add(m.Size)
+		return v.read(m, v.need)
 	})
 	if err != nil {
 		return 0, err
 	}
-	// Verified messages of the same sizes count again, so that their copies do not stand for new ones.
-	err = v.eachMarked(ctx, func(_ storage.Mailbox, m *transfer.Message) error { return v.read(m, v.need) })
+	hasTwins, err := v.needTwins(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -74,13 +75,37 @@ func (v *Verifier) Missing(ctx context.Context) (missing int, err error) {
 	for _, n := range v.lacking {
 		missing += int(n)
 	}
-	v.verified = map[folderID]covey.UID{}
-	if missing == 0 {
+	switch {
+	case missing == 0:
+		v.verified = map[folderID]covey.UID{}
 		for _, box := range v.marked {
 			v.verified[folderID{box.ID, box.UIDValidity}] = box.UIDNext
 		}
+	case hasTwins:
+		v.verified = nil
 	}
 	return missing, nil
+}
+
+// needTwins counts the verified messages that are identical to new ones, so that their copies do not stand
+// for those. It reports whether there are any.
+func (v *Verifier) needTwins(ctx context.Context) (found bool, err error) {
+	if len(v.verified) == 0 {
+		return false, nil
+	}
+	count := func(sum [8]byte) {
+		if v.lacking[sum] > 0 {
+			v.need(sum)
+			found = true
+		}
+	}
+	err = v.eachMarked(ctx, func(box storage.Mailbox, m *transfer.Message) error {
+		if m.UID >= v.Verified(box) {
+			return nil
+		}
+		return v.read(m, count)
+	})
+	return found, err
 }
 
 func (v *Verifier) eachMarked(ctx context.Context, fn func(storage.Mailbox, *transfer.Message) error) error {

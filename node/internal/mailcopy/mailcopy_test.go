@@ -396,3 +396,31 @@ func TestVerificationReadsTheColleaguesMail(t *testing.T) {
 	f.run()
 	f.expect(directory.CopyWaiting, "keep changing")
 }
+
+// Bob files the verified copies elsewhere, and then Ann receives a message of the same size as one of them.
+func TestLateMessageDoesNotRepeatTheCopy(t *testing.T) {
+	f := newFixture(t)
+	f.beforeRetain = func() {
+		f.apply(f.bob, storage.RenameMailbox{Account: f.bob.ID, From: folder, To: "Filed", Time: time.Now()})
+		f.add(f.ann, "INBOX", "two")
+	}
+	f.request(true)
+	f.run()
+	f.expect(directory.CopyRemoved, "")
+	if got := f.contents(f.bob, folder+"/"); len(got) != 2 {
+		t.Errorf("got %q, want only INBOX and the late message", got)
+	}
+}
+
+func TestLateTwinOfDeletedCopiesIsVerified(t *testing.T) {
+	f := newFixture(t)
+	f.beforeRetain = func() {
+		f.apply(f.bob, storage.DeleteMailbox{Account: f.bob.ID, Name: folder + "/INBOX"})
+		f.apply(f.bob, storage.DeleteMailbox{Account: f.bob.ID, Name: folder + "/Work/2025"})
+		f.add(f.ann, "Late", "twin")
+	}
+	f.request(true)
+	f.run()
+	f.expect(directory.CopyRemoved, "")
+	f.expectComplete()
+}

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
 )
@@ -97,11 +95,8 @@ func (a *Account) undelete(ctx context.Context, cmd storage.Undelete, selected f
 	err := a.eachRetained(ctx, func(list []storage.Retained) error {
 		list = slices.DeleteFunc(list, func(e storage.Retained) bool { return !selected(&e) })
 		for len(list) > 0 {
-			if err := a.checkNoCopy(ctx); err != nil {
-				return err
-			}
 			cmd.IDs, cmd.Time = storage.RetainedIDs(list), a.s.cfg.Now()
-			res, err := s.try(ctx, cmd)
+			res, err := s.tryWithCopyLock(ctx, cmd)
 			if err != nil {
 				return err
 			}
@@ -113,21 +108,6 @@ func (a *Account) undelete(ctx context.Context, cmd storage.Undelete, selected f
 		return nil
 	})
 	return done, err
-}
-
-// checkNoCopy returns covey.InUse during a restore or a similar copy, which may be about to store the
-// deleted messages again.
-func (a *Account) checkNoCopy(ctx context.Context) error {
-	const maxLockAge = 15 * time.Second // a running copy renews it every second
-	r, err := a.s.cfg.Shards.Read(ctx, a.shard)
-	if err != nil {
-		return err
-	}
-	lock, err := r.Record(a.id, storage.ImportRecord, fixedtext.CopyLockKey)
-	if err == nil && a.s.cfg.Now().Sub(lock.Time).Abs() < maxLockAge {
-		return covey.Errorf(covey.InUse, "mail is being copied into account %d", a.id)
-	}
-	return nil // the command reports any other error
 }
 
 func (r *Recovered) add(e *storage.Retained, p storage.Placed) {

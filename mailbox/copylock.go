@@ -1,0 +1,69 @@
+package mailbox
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/fixedtext"
+	"github.com/covey-mail/covey/storage"
+)
+
+const (
+	maxCopyLockAge = 15 * time.Second // a running copy renews the lock every second
+
+	// undeleteToken starts the tokens of this package. One undelete takes the lock from another, as after
+	// a double click, because the shard recovers each entry only once.
+	undeleteToken = "undelete "
+)
+
+// tryWithCopyLock is try under the lock of transfer.Client.Exclusive. It returns covey.InUse during a
+// restore or a similar copy, which may be about to store the deleted messages again.
+func (s *bulkChange) tryWithCopyLock(ctx context.Context, cmd storage.Undelete) (*storage.Result, error) {
+	token := undeleteToken + rand.Text()
+	if err := s.takeCopyLock(ctx, token); err != nil {
+		return nil, err
+	}
+	res, err := s.try(ctx, cmd)
+	if !errors.Is(err, covey.Unknown) { // or else the command may still be on its way
+		s.a.releaseCopyLock(ctx, token)
+	}
+	return res, err
+}
+
+func (s *bulkChange) takeCopyLock(ctx context.Context, token string) error {
+	for {
+		held, err := s.a.Record(ctx, storage.ImportRecord, fixedtext.CopyLockKey)
+		if err != nil && !errors.Is(err, covey.NotFound) {
+			return err
+		}
+		now := s.a.s.cfg.Now()
+		fresh := now.Sub(held.Time).Abs() < maxCopyLockAge
+		if fresh && !strings.HasPrefix(string(held.Value), undeleteToken) {
+			return covey.Errorf(covey.InUse, "mail is being copied into account %d", s.a.id)
+		}
+		put := copyLockChange(storage.PutRecord, held.Version)
+		put.Value = []byte(token)
+		_, err = s.try(ctx, storage.ChangeRecords{Account: s.a.id, Time: now, Changes: []storage.RecordChange{put}, LimitPerKind: true})
+		if !errors.Is(err, covey.Conflict) {
+			return err
+		}
+	}
+}
+
+// releaseCopyLock ignores errors, because the next caller takes the lock over.
+func (a *Account) releaseCopyLock(ctx context.Context, token string) {
+	ctx, stop := withGrace(ctx)
+	defer stop()
+	held, _ := a.Record(ctx, storage.ImportRecord, fixedtext.CopyLockKey)
+	if string(held.Value) == token {
+		_ = a.ChangeRecords(ctx, copyLockChange(storage.DropRecord, held.Version))
+	}
+}
+
+func copyLockChange(op storage.RecordOp, version uint64) storage.RecordChange {
+	return storage.RecordChange{Op: op, Kind: storage.ImportRecord, Key: fixedtext.CopyLockKey, Conditional: true, Version: version}
+}

@@ -71,3 +71,15 @@ func TestLockDoesNotChangeDuringACheckedWrite(t *testing.T) {
 		}
 	})
 }
+
+// Earlier releases record a larger request in the audit log as a change to mail.
+func TestFenceLeavesABackupsHoldSmall(t *testing.T) {
+	const limit = 256
+	c := transfer.NewClient(func(_ context.Context, _ covey.ShardID, request []byte) ([]byte, error) {
+		if size := len(request) - 1; size > limit {
+			t.Errorf("the request has %d bytes, want at most %d", size, limit)
+		}
+		return nil, covey.Denied
+	})
+	_, _ = c.Apply(t.Context(), 1, storage.MoveStep{Op: storage.MoveHold, Time: time.Now()})
+}

@@ -128,7 +128,10 @@ const (
 // Copy stores the selected messages that an account lacks, and holds its lock meanwhile. An outage ends
 // the copy, but a bad message does not. In a dry run, the zero account is an empty one.
 func Copy(ctx context.Context, mail *transfer.Client, source []Folder, to transfer.Account, o Options) error {
-	j := &job{Options: o, mail: mail, source: source, to: to, boxes: map[string]storage.Mailbox{}, nextUID: map[string]covey.UID{}}
+	j := &job{
+		Options: o, mail: mail, source: source, to: to,
+		boxes: map[string]storage.Mailbox{}, nextUID: map[string]covey.UID{}, writers: map[string]*Writer{},
+	}
 	if o.DryRun {
 		return j.run(ctx)
 	}

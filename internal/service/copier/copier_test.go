@@ -297,3 +297,66 @@ func TestRunningCopyRejectsAnother(t *testing.T) {
 		must(0, f.mail.Records(f.t.Context(), bob, func(r storage.Record) error { return fmt.Errorf("record %q is left", r.Key) }))
 	})
 }
+
+// Rejoin lists each queued message as a Folder. These two have the same size and date.
+func TestFoldersOfOneNameSurviveALostResponse(t *testing.T) {
+	run(t, "", func(f *fixture) {
+		ctx := f.t.Context()
+		f.add(ann, "A:x B:y")
+		var source []Folder
+		for _, box := range must(Mailboxes(ctx, f.mail, ann)) {
+			source = append(source, Folder{Name: "C", Messages: FromMailbox(f.mail, ann, box, nil)})
+		}
+		imports := 0
+		f.shards.Lose(func(_ covey.ShardID, cmd storage.Command) bool {
+			_, isImport := cmd.(storage.Import)
+			if isImport {
+				imports++
+			}
+			return isImport && imports == 2
+		})
+		must(0, Copy(ctx, f.mail, source, bob, Options{Report: func(_ *Folder, _ *Message, o Outcome) error { return o.Err }}))
+		f.expect("C:xy")
+	})
+}
+
+// The copy stalls after it has found the message missing, and Bob recovers it in webmail.
+func TestUndeleteStopsAStalledCopy(t *testing.T) {
+	run(t, "", func(f *fixture) {
+		f.add(ann, "A:x")
+		f.add(bob, "A: deleted:x")
+		undelete := func() error {
+			f.shards.Advance(time.Minute)
+			_, err := f.shards.Service.Account(bob.ID, bob.Shard, 0).Undelete(f.t.Context(), func(*storage.Retained) bool { return true })
+			return err
+		}
+		if _, err := f.copy(f.mail, Options{Progress: undelete}, nil); !errors.Is(err, covey.InUse) {
+			f.t.Errorf("the copy returned %v, want InUse", err)
+		}
+		f.expect("A: deleted:x")
+		must(0, f.mail.Records(f.t.Context(), bob, func(r storage.Record) error { return fmt.Errorf("record %q is left", r.Key) }))
+	})
+}
+
+// An undelete whose outcome is unknown keeps the lock, which must not hold up the user's next attempt.
+func TestUndeleteTakesTheLockFromAnother(t *testing.T) {
+	run(t, "", func(f *fixture) {
+		ctx := f.t.Context()
+		f.add(bob, "deleted:x")
+		account := f.shards.Service.Account(bob.ID, bob.Shard, 0)
+		all := func(*storage.Retained) bool { return true }
+		f.shards.Fail(func(_ covey.ShardID, cmd storage.Command) error {
+			if _, ok := cmd.(storage.Undelete); ok {
+				return covey.Unknown
+			}
+			return nil
+		})
+		_, err := account.Undelete(ctx, all)
+		if locks := must(account.Records(ctx, storage.ImportRecord)); len(locks) != 1 {
+			f.t.Errorf("%d locks after the error %v, want 1", len(locks), err)
+		}
+		f.shards.Fail(nil)
+		must(account.Undelete(ctx, all))
+		f.expect("deleted:x")
+	})
+}

@@ -26,6 +26,10 @@ type job struct {
 	have    *inventory.Inventory
 	boxes   map[string]storage.Mailbox // the account's folders that can hold messages
 	nextUID map[string]covey.UID       // for PlanUIDs, by folder
+
+	// Folders of the same name share a Writer. A second one would start at a UID that the first has used,
+	// and after a lost response could take the message there for its own.
+	writers map[string]*Writer
 }
 
 // A folderJob is the part of a job that handles one Folder.
@@ -220,6 +224,7 @@ func (f *folderJob) add(ctx context.Context, m *Message) error {
 
 // open finds or creates the folder, and sets either f.writer or f.rejected.
 func (f *folderJob) open(ctx context.Context) error {
+	f.writer = f.writers[f.Name]
 	if f.writer != nil || f.rejected != nil {
 		return nil
 	}
@@ -234,6 +239,7 @@ func (f *folderJob) open(ctx context.Context) error {
 	if f.rejected == nil {
 		f.boxes[f.Name] = box
 		f.writer = NewWriter(f.mail, f.to, box)
+		f.writers[f.Name] = f.writer
 	}
 	if exists || f.Created == nil {
 		return f.rejected

@@ -176,6 +176,9 @@ func (j *job) run(ctx context.Context) error {
 
 // remove removes the source of a verified copy, and copies the mail that has arrived meanwhile.
 func (j *job) remove(ctx context.Context) error {
+	if err := j.checkSourceIdle(ctx); err != nil {
+		return err
+	}
 	if err := j.checkQueues(ctx); err != nil {
 		return err
 	}
@@ -195,6 +198,9 @@ func (j *job) remove(ctx context.Context) error {
 
 // copyRest finishes the copy of a removed source, including its scheduled messages.
 func (j *job) copyRest(ctx context.Context) error {
+	if err := j.checkSourceIdle(ctx); err != nil {
+		return err
+	}
 	if err := j.cfg.ReviewScheduled(ctx, j.from.Shard); err != nil {
 		return err
 	}
@@ -202,6 +208,12 @@ func (j *job) copyRest(ctx context.Context) error {
 		return err
 	}
 	return j.confirm(ctx)
+}
+
+// checkSourceIdle returns an error while a restore or import writes to the source, which would go on
+// after the last comparison. One that has stalled loses its lock, and cannot resume.
+func (j *job) checkSourceIdle(ctx context.Context) error {
+	return j.cfg.Mail.Exclusive(ctx, mailOf(j.from.Account), func(context.Context) error { return nil })
 }
 
 // checkQueues returns an error while accepted mail for the source waits in another shard. It would

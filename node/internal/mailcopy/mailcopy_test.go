@@ -204,11 +204,14 @@ func TestResumesWithoutDuplicates(t *testing.T) {
 		c, err := f.dir.MailCopyOf(f.ann.ID)
 		f.check(err)
 		failed = c.Running() // the last command only releases the lock
-		if failed || commands.Load() > n {
-			f.expect(directory.CopyWaiting, "unavailable")
-		}
+		_, gone := f.dir.ByID(t.Context(), f.ann.ID)
 		f.shards.Fail(nil)
 		f.shards.Lose(nil)
+		if gone == nil {
+			f.expect(directory.CopyWaiting, "unavailable")
+		} else {
+			f.expectComplete()
+		}
 		f.run()
 		f.expect(directory.CopyRemoved, "")
 		f.expectComplete()

@@ -49,13 +49,14 @@ func newGCTuner() *gcTuner {
 	return c
 }
 
-// run tunes the collector until ctx is canceled, and then restores the default. It does nothing if
+// run tunes the collector until ctx is canceled, and then restores its setting. It does nothing if
 // the operator has set GOGC.
 func (c *gcTuner) run(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
-	defer debug.SetGCPercent(gcDefault)
+	before := debug.SetGCPercent(gcDefault)
+	defer debug.SetGCPercent(before)
 	for range ctxtime.Every(ctx, gcInterval) {
 		allocated, live := c.sample()
 		if c.shouldRelease(allocated) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -78,9 +77,7 @@ func modelRunner(t *testing.T) model.Runner {
 	pagesize.Set(t, *modelPages)
 	// Without these, backups, restores and imports would tune the heap that all nodes share here.
 	t.Setenv("GOMEMLIMIT", "off")
-	t.Setenv("GOGC", "300")
-	before := debug.SetGCPercent(300)
-	t.Cleanup(func() { debug.SetGCPercent(before) })
+	t.Setenv("GOGC", "500")
 	r := model.Runner{ShrinkTime: *modelShrink, Command: func(ctx context.Context, args ...string) (string, error) {
 		var out, errs strings.Builder
 		if code := run(ctx, args, stdio{strings.NewReader(""), &out, &errs}); code != 0 {

@@ -12,6 +12,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -28,8 +29,9 @@ const AssetPath = "/static/"
 type Assets struct{ files map[string]asset }
 
 type asset struct {
-	plain, gzipped []byte
-	hash           string
+	plain   []byte
+	gzipped func() []byte // compresses on first use, which shortens a node's startup
+	hash    string
 }
 
 // LoadAssets reads the files in a directory. It adds icon.svg, and prepends the base style sheet to
@@ -53,14 +55,19 @@ func LoadAssets(fsys fs.FS, dir string) (*Assets, error) {
 	return a, nil
 }
 
-func newAsset(content []byte) asset {
+func compress(content []byte) []byte {
 	var out bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is valid
 	_, _ = z.Write(content)                                 // writing to a buffer cannot fail
 	_ = z.Close()
+	return out.Bytes()
+}
+
+func newAsset(content []byte) asset {
+	gzipped := sync.OnceValue(func() []byte { return compress(content) })
 	h := fnv.New64a()
 	_, _ = h.Write(content) // never fails
-	return asset{plain: content, gzipped: out.Bytes(), hash: fmt.Sprintf("%x", h.Sum64())}
+	return asset{plain: content, gzipped: gzipped, hash: fmt.Sprintf("%x", h.Sum64())}
 }
 
 // URL returns the URL of a file. Its query string is a hash of the file's content.
@@ -91,7 +98,7 @@ func (a *Assets) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	content := f.plain
 	if AcceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
-		content = f.gzipped
+		content = f.gzipped()
 	}
 	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
 }

@@ -19,6 +19,7 @@ import (
 // A pod's private name is not ordered unless the CA can resolve it, and the client host name's
 // certificate takes its place.
 func TestCertificateWithPrivateHostName(t *testing.T) {
+	beside(t)
 	const pod, public = "covey-0.covey-nodes", "mail.example.org"
 	dns := dnsstub.Start(t, 0)
 	dns.Set(public, "A", "127.0.0.1")

@@ -12,6 +12,7 @@ import (
 
 // A main node that is cut off from its standby still reaches the repository.
 func TestBackupsOnBothSidesOfTakeover(t *testing.T) {
+	beside(t)
 	c := Started(t, 2, Options{Shards: 2})
 	main, standby := c.Nodes()[0], c.Nodes()[1]
 	paired(c, main, standby)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestLevelsAreShownDuringUpgrade(t *testing.T) {
+	beside(t)
 	const oldLevel = directory.LevelPeople - 1
 	c := New(t, Options{Shards: 1, Configure: func(cfg *node.Config) {
 		cfg.Listen.Console = []string{servertest.Address(t)}

@@ -21,6 +21,7 @@ func paired(c *Cluster, main, standby *Node) {
 
 // The second node gets a copy of every shard and no vote, so the first keeps working without it.
 func TestSecondNodeIsStandby(t *testing.T) {
+	beside(t)
 	c := Started(t, 2, Options{})
 	main, standby := c.Nodes()[0], c.Nodes()[1]
 	paired(c, main, standby)

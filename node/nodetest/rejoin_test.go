@@ -101,7 +101,7 @@ func (p splitPair) moveAway(n *Node, user string) {
 }
 
 func TestRejoinMergesByIdentity(t *testing.T) {
-	takesLong(t)
+	beside(t)
 	p, u, hash := newSplitPair(t, nil), Users(), saltedHash("secret")
 	old, survivor := p.old, p.survivor
 	// A move needs the standby, which therefore goes back to an earlier copy afterwards.

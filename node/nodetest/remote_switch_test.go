@@ -84,6 +84,7 @@ func unpaired(t *testing.T) (c *Cluster, a, b *Node) {
 }
 
 func TestAPIFormsAndSwitchesPair(t *testing.T) {
+	beside(t)
 	c, a, b := unpaired(t)
 	op := newAPIClient(t, a, admin.Operator)
 	main := func(n *Node) string { return fmt.Sprintf(`{"main":%q}`, n.Name()) }

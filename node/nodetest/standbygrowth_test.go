@@ -24,6 +24,7 @@ func absentStandby(c *Cluster, main *Node, shards int) *admin.Standby {
 }
 
 func TestShardsAddedWhileStandbyIsDown(t *testing.T) {
+	beside(t)
 	c := Started(t, 2, Options{Shards: 2})
 	main, standby := c.Nodes()[0], c.Nodes()[1]
 	paired(c, main, standby)

@@ -57,6 +57,7 @@ func checkDenied(t *testing.T, err error, text string) {
 }
 
 func TestSwitch(t *testing.T) {
+	beside(t)
 	c, a, b := startedPair(t, Options{Shards: 2})
 	before := identify(a, Users()[0]).validity
 	load := c.Load(a, b)

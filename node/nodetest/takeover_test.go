@@ -89,6 +89,7 @@ func wantNoTakeover(t *testing.T, n *Node, text string) {
 }
 
 func TestTakeoverKeepsAcknowledgedMail(t *testing.T) {
+	beside(t)
 	opts, mx := withRemoteDomain(t)
 	c := Started(t, 2, opts)
 	main, standby := c.nodes[0], c.nodes[1]
@@ -147,6 +148,7 @@ func TestTakeoverKeepsAcknowledgedMail(t *testing.T) {
 // A standby remembers its last contact across a crash, and takes over while it is stopped. The old
 // main node then refuses to start.
 func TestTakeoverOnStoppedStandby(t *testing.T) {
+	beside(t)
 	c := Started(t, 2, Options{Shards: 2})
 	main, standby := c.nodes[0], c.nodes[1]
 	sendToAll(main, "before")

@@ -53,6 +53,7 @@ func written(t *testing.T, nodes int, undo time.Duration, level uint32) (*Cluste
 
 // While a node would not understand that a letter waits, it leaves at once.
 func TestNoUndoWhileUpgrading(t *testing.T) {
+	beside(t)
 	c, w := written(t, 1, time.Minute, directory.LevelLetters-1)
 	if number := w.send(fmt.Sprintf("%032x", 1), "Now", Users()[1:2]); number != "" {
 		t.Errorf("letter %s can be taken back", number)
@@ -97,6 +98,7 @@ func (w *writer) post(path string, fields url.Values) (at, page string) {
 // While a letter is sent, the leader of its shard may change. Then nobody hears its number, and it
 // can be taken back all the same.
 func TestUndoWithoutNumber(t *testing.T) {
+	beside(t)
 	_, w := written(t, 1, time.Minute, 0)
 	id := fmt.Sprintf("%032x", 1)
 	w.send(id, "Quarterly figures", Users()[1:2])

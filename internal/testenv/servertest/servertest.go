@@ -10,6 +10,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"math/big"
+	"runtime/debug"
 	"sync"
 	"testing"
 	"time"
@@ -77,6 +78,8 @@ func TLS(t testing.TB, host string) *tls.Config {
 // It ignores memberlist's probe, which can outlive Shutdown by a few seconds while it waits for a
 // stopped node.
 func VerifyTestMain(m *testing.M) {
+	// Tests start hundreds of nodes on a small heap, and would spend a third of their time collecting it.
+	debug.SetGCPercent(500)
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"),
 		goleak.IgnoreTopFunction("github.com/letsencrypt/pebble/v2/va.VAImpl.processTasks")) // pebble has no way to stop it
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -188,7 +189,9 @@ func TestRepeatAddsOnlyWhatIsMissing(t *testing.T) {
 }
 
 // The node fails at each command in turn, either before or after the shard has applied it.
-func TestResumesWithoutDuplicates(t *testing.T) {
+func TestResumesWithoutDuplicates(t *testing.T) { synctest.Test(t, resumesWithoutDuplicates) }
+
+func resumesWithoutDuplicates(t *testing.T) {
 	for n, failed := int64(1), true; failed; n++ {
 		f := newFixture(t)
 		var commands atomic.Int64

@@ -1,4 +1,4 @@
-# .ci/run runs build, test, check, chart, race-servers, scenarios and a short chaos run.
+# .ci/run runs build, test, check, chart, race-core, ci-scenarios and a short chaos run.
 # make nightly runs those in full, and everything else that needs no Docker.
 export CGO_ENABLED ?= 0
 
@@ -7,7 +7,7 @@ VERSION := $(shell git describe --abbrev=12 --tags --always --dirty 2>/dev/null 
 FUZZTIME ?= 5s
 ROUNDS ?= 20
 
-.PHONY: build test race race-servers race-compile check apidiff govulncheck fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests scenarios scenarios-long pods pods-long chart cover model faulty-imports containers packages release powercut chaos outgrow mutants nightly
+.PHONY: build test race race-servers race-core race-compile check apidiff govulncheck fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests ci-scenarios scenarios scenarios-long pods pods-long chart cover model faulty-imports containers packages release powercut chaos outgrow mutants nightly
 
 build:
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o . ./cmd/covey ./cmd/covey-deliver ./cmd/covey-paper-agent
@@ -29,9 +29,14 @@ SERVERS = $$(go list ./... | grep -vE "^$$(go list -m)/($(NOT_SERVERS))(/|$$)")
 race-servers:
 	$(RACE) $(SERVERS)
 
-# Fills the build cache for race-servers.
+# Replication, the links between nodes, and what all servers share. CI has no time for more.
+CORE = ./replica ./membership ./storage/seglog ./internal/peer ./internal/relay ./internal/serve
+race-core:
+	$(RACE) $(CORE)
+
+# Fills the build cache for race-core.
 race-compile:
-	CGO_ENABLED=1 go list $(RACE_FLAGS) -export -test -deps $(SERVERS) >/dev/null
+	CGO_ENABLED=1 go list $(RACE_FLAGS) -export -test -deps $(CORE) >/dev/null
 
 check: apidiff
 	@test -z "$$(gofmt -l .)" || { echo 'gofmt these:'; gofmt -l .; exit 1; }
@@ -86,7 +91,9 @@ long-tests:
 
 # The real binary with real clients, browsers and MTAs, and the in-process cluster
 # tests that are too long for go test ./... The pods run alone, because they take priority for the CPU.
-scenarios: long-tests pods
+scenarios: pods ci-scenarios
+
+ci-scenarios: long-tests
 	COVEY_SCENARIOS=1 go test -count=1 -timeout 20m $$(go list ./test/... | grep -v /test/pods)
 	go test -count=1 -timeout 20m ./node/nodetest -long-only
 

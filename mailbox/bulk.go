@@ -103,12 +103,16 @@ func (s *bulkChange) do(ctx context.Context, cmd storage.Command) error {
 
 // try proposes one command, with retries if an earlier batch was applied.
 func (s *bulkChange) try(ctx context.Context, cmd storage.Command) (*storage.Result, error) {
-	res, err := s.a.proposeOnce(ctx, cmd)
+	return s.retry(ctx, func() (*storage.Result, error) { return s.a.proposeOnce(ctx, cmd) })
+}
+
+func (s *bulkChange) retry(ctx context.Context, attempt func() (*storage.Result, error)) (*storage.Result, error) {
+	res, err := attempt()
 	for end := time.Now().Add(outcomeTimeout); s.started && err != nil && covey.KindOf(err) == covey.Unavailable && time.Now().Before(end); {
 		if s.a.moveState().Phase == storage.Away || !ctxtime.Sleep(ctx, batchRetryDelay) {
 			return nil, err
 		}
-		res, err = s.a.proposeOnce(ctx, cmd)
+		res, err = attempt()
 	}
 	return res, err
 }

@@ -24,32 +24,38 @@ const (
 // restore or a similar copy, which may be about to store the deleted messages again.
 func (s *bulkChange) tryWithCopyLock(ctx context.Context, cmd storage.Undelete) (*storage.Result, error) {
 	token := undeleteToken + rand.Text()
-	if err := s.takeCopyLock(ctx, token); err != nil {
-		return nil, err
-	}
-	res, err := s.try(ctx, cmd)
-	if !errors.Is(err, covey.Unknown) { // or else the command may still be on its way
+	shared := false
+	res, err := s.retry(ctx, func() (*storage.Result, error) {
+		overlaps, err := s.takeCopyLock(ctx, token) // each time, because a copy may have taken over
+		shared = shared || overlaps
+		if err != nil {
+			return nil, err
+		}
+		return s.a.proposeOnce(ctx, cmd)
+	})
+	if !shared && !errors.Is(err, covey.Unknown) { // or else a command may still be on its way
 		s.a.releaseCopyLock(ctx, token)
 	}
 	return res, err
 }
 
-func (s *bulkChange) takeCopyLock(ctx context.Context, token string) error {
+// takeCopyLock also reports whether it took the lock from another undelete that may still be running.
+func (s *bulkChange) takeCopyLock(ctx context.Context, token string) (overlaps bool, err error) {
 	for {
 		held, err := s.a.Record(ctx, storage.ImportRecord, fixedtext.CopyLockKey)
 		if err != nil && !errors.Is(err, covey.NotFound) {
-			return err
+			return false, err
 		}
 		now := s.a.s.cfg.Now()
 		fresh := now.Sub(held.Time).Abs() < maxCopyLockAge
 		if fresh && !strings.HasPrefix(string(held.Value), undeleteToken) {
-			return covey.Errorf(covey.InUse, "mail is being copied into account %d", s.a.id)
+			return false, covey.Errorf(covey.InUse, "mail is being copied into account %d", s.a.id)
 		}
 		put := copyLockChange(storage.PutRecord, held.Version)
 		put.Value = []byte(token)
-		_, err = s.try(ctx, storage.ChangeRecords{Account: s.a.id, Time: now, Changes: []storage.RecordChange{put}, LimitPerKind: true})
+		_, err = s.a.proposeOnce(ctx, storage.ChangeRecords{Account: s.a.id, Time: now, Changes: []storage.RecordChange{put}, LimitPerKind: true})
 		if !errors.Is(err, covey.Conflict) {
-			return err
+			return fresh && string(held.Value) != token, err
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -109,6 +110,9 @@ func (s *site) spread(t *testing.T) {
 	waitFor(t, "every node to lead shards", func() string {
 		leads := make(map[int]int)
 		for _, sh := range s.status(t, s.nodes[0]).Shards {
+			if !placed(sh) { // the leaders can also be even halfway through the moves
+				return fmt.Sprintf("%+v", sh)
+			}
 			if at, known := index[sh.Leader]; known && sh.ID > 0 {
 				leads[at]++
 			}
@@ -139,6 +143,16 @@ func (s *site) spread(t *testing.T) {
 		}
 	}
 	t.Fatalf("%v are not users of all nodes", s.users)
+}
+
+// placed reports whether a shard's replicas are all voters, on the nodes that should have them.
+func placed(sh admin.Shard) bool {
+	for _, r := range sh.Replicas {
+		if r.Learner || !slices.Contains(sh.Wanted, r.Node) {
+			return false
+		}
+	}
+	return len(sh.Replicas) == len(sh.Wanted)
 }
 
 func (s *site) status(t *testing.T, n *process.Node) admin.Status {

@@ -207,6 +207,10 @@ func resumesWithoutDuplicates(t *testing.T) {
 		c, err := f.dir.MailCopyOf(f.ann.ID)
 		f.check(err)
 		failed = c.Running() // the last command only releases the lock
+		waits := c.State == directory.CopyWaiting && strings.Contains(c.Problem, "unavailable")
+		if (failed || commands.Load() > n) && !waits {
+			t.Fatalf("after command %d failed: copy %+v, want it to wait for an unavailable mailbox", n, c)
+		}
 		_, gone := f.dir.ByID(t.Context(), f.ann.ID)
 		f.shards.Fail(nil)
 		f.shards.Lose(nil)

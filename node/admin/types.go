@@ -471,6 +471,9 @@ type Shard struct {
 	Waiting    []string `json:"waiting_for,omitempty"` // nodes that a restore from backup is waiting for
 	Restoring  []string `json:"restoring,omitempty"`   // nodes whose replica has not finished a restore
 	Unverified bool     `json:"unverified,omitempty"`  // the leader did not respond, so the state of the replicas is unknown
+
+	// Changing is set while a replica still needs a quorum of the previous voters too.
+	Changing bool `json:"changing_voters,omitempty"`
 }
 
 // A QueueRequest requests the queued local deliveries.

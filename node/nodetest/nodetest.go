@@ -169,6 +169,7 @@ func (c *Cluster) cleanup() {
 	for _, n := range c.nodes {
 		c.t.Logf("node %d:\n%s", n.number, n.log.String())
 	}
+	c.t.Logf("end of the logs of %s", c.t.Name()) // CI services often show only the last lines
 }
 
 // Node adds a node without starting it. The first node creates the cluster when it starts, and each
@@ -565,6 +566,8 @@ func unsettledShard(sh admin.Shard, alive map[string]bool) string {
 		return fmt.Sprintf("leader is %q", sh.Leader)
 	case sh.Stopped != "":
 		return sh.Stopped
+	case sh.Changing:
+		return "its voters are changing"
 	}
 	voters := 0
 	for _, r := range sh.Replicas {

@@ -67,7 +67,7 @@ func (p splitPair) forgetStarts() {
 func (p splitPair) awaitThreeVoters(n *Node) {
 	p.WaitFor("every shard has three current voters", func() bool {
 		return !slices.ContainsFunc(n.Status().Shards, func(sh admin.Shard) bool {
-			return len(sh.Replicas) != 3 || slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Learner || r.Lag > 0 })
+			return sh.Changing || len(sh.Replicas) != 3 || slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Learner || r.Lag > 0 })
 		})
 	})
 }

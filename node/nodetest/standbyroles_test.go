@@ -25,7 +25,7 @@ func awaitRoles(c *Cluster, voters []*Node, learners ...*Node) {
 	c.WaitFor("every group has its voters and learners", func() bool {
 		return !slices.ContainsFunc(voters[0].Status().Shards, func(sh admin.Shard) bool {
 			all := slices.Concat(voters, learners)
-			return len(sh.Replicas) != len(all) || slices.ContainsFunc(all, func(n *Node) bool {
+			return sh.Changing || len(sh.Replicas) != len(all) || slices.ContainsFunc(all, func(n *Node) bool {
 				return !slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool {
 					return r.Node == n.Name() && r.Learner == slices.Contains(learners, n)
 				})

@@ -24,6 +24,7 @@ func (s *Service) localShards() []admin.Shard {
 	differing := s.cfg.Member.Differing()
 	for _, g := range s.cfg.Host.Status() {
 		sh := admin.Shard{ID: g.Group, Term: g.Term, Applied: g.Applied, Commit: g.Committed, Leader: naming.Node(g.Leader)}
+		sh.Changing = g.Joint
 		if g.Fault != nil {
 			sh.Stopped = g.Fault.Error()
 		}
@@ -180,8 +181,8 @@ func (s *Service) KnownReplicas() []admin.Shard {
 	return shards
 }
 
-// addReplicaStates adds the states that only each replica can report: stopped, being restored, or
-// waiting for other nodes.
+// addReplicaStates adds the states that only each replica can report: stopped, being restored,
+// changing voters, or waiting for other nodes.
 func addReplicaStates(sh *admin.Shard, views map[covey.NodeID]admin.Shard) {
 	var stopped, waiting, restoring []string
 	for _, node := range slices.Sorted(maps.Keys(views)) {
@@ -194,6 +195,9 @@ func addReplicaStates(sh *admin.Shard, views map[covey.NodeID]admin.Shard) {
 		}
 		waiting = append(waiting, view.Waiting...)
 		restoring = append(restoring, view.Restoring...)
+		if view.Changing && slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Node == node.String() }) {
+			sh.Changing = true
+		}
 	}
 	slices.Sort(waiting)
 	sh.Stopped = strings.Join(stopped, "; ")

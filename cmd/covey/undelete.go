@@ -59,6 +59,9 @@ func (c *undeleteCmd) Run(ctx context.Context, io stdio) error {
 	if r.OverQuota {
 		io.warn("%s %s over its quota, and receives no mail until some is deleted or the quota is raised with `covey user set --quota`", owner, is)
 	}
+	if r.Revived && !r.DryRun {
+		c.warnIfDisabled(ctx, io, r.Account.Address)
+	}
 	for _, a := range r.Previous {
 		io.warn("the mail of a previous owner of %s, removed %s, was left alone; to copy it, use `covey undelete id:%d --into ADDRESS`", a.Address, deletedTime(a.Removed), a.ID)
 	}
@@ -66,6 +69,14 @@ func (c *undeleteCmd) Run(ctx context.Context, io stdio) error {
 		err = fmt.Errorf("%s could not be recovered; the first error was: %s", plural(r.Failed, "item"), r.Error)
 	}
 	return err
+}
+
+// warnIfDisabled is for a recovered account, which keeps the state in which it was removed.
+func (c *undeleteCmd) warnIfDisabled(ctx context.Context, io stdio, address string) {
+	u, err := call(ctx, c.dataFlags, ops.UserShow, admin.Name{Name: address})
+	if err == nil && u.Disabled {
+		io.warn("%s is still disabled; to allow logins, run `covey user set %[1]s --enable`", address)
+	}
 }
 
 // printOtherFolders names the folders that have deleted mail, in case --folder was mistyped.

@@ -68,4 +68,10 @@ func TestUndelete(t *testing.T) {
 	if err != nil || listing.Folders[0].Name != storage.Inbox || listing.Folders[0].Messages != 1 || listing.Folders[1].Name == "Old" {
 		t.Errorf("folders after recovering to the Inbox: %+v, error %v", listing.Folders, err)
 	}
+
+	prints("", "user", "set", alice, "--disable")
+	prints("removed", "user", "remove", alice)
+	if r := covey(t, "", "undelete", alice, "--data", dir); r.code != 0 || !strings.Contains(r.err, "is still disabled") {
+		t.Errorf("recovering a disabled account: status %d, %q", r.code, r.err)
+	}
 }

@@ -12,8 +12,10 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"reflect"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -102,7 +104,7 @@ func run(ctx context.Context, args []string, io stdio) int {
 	exit := -1
 	parser, err := kong.New(newCommands(), kong.Name("covey"), kong.Description("A clustered mail server."),
 		kong.Writers(io.out, io.err), kong.Exit(func(code int) { exit = code }),
-		kong.BindTo(ctx, (*context.Context)(nil)), kong.Bind(io), kong.Help(help))
+		kong.BindTo(ctx, (*context.Context)(nil)), kong.Bind(io), kong.Help(help), withoutOtherCommands(args))
 	if err != nil {
 		panic(err) // the command table above is wrong
 	}
@@ -133,6 +135,27 @@ func newCommands() *commands {
 	var c commands
 	c.Cluster.Set.Plugins = settingFlags()
 	return &c
+}
+
+// withoutOtherCommands keeps the parser from reading the parts of the command table that args do not
+// use. Reading all of it takes longer than most commands do.
+func withoutOtherCommands(args []string) kong.Option {
+	var others []string
+	found := false
+	for field := range reflect.TypeFor[commands]().Fields() {
+		_, command := field.Tag.Lookup("cmd")
+		_, hidden := field.Tag.Lookup("hidden") // these describe the other commands
+		switch {
+		case len(args) > 0 && args[0] == strings.ToLower(field.Name):
+			found = command && !hidden
+		case command && field.Name != "Deliver": // see describeDeliver
+			others = append(others, field.Name)
+		}
+	}
+	if !found {
+		return kong.IgnoreFields()
+	}
+	return kong.IgnoreFields(`^commands\.(` + strings.Join(others, "|") + `)$`)
 }
 
 // interrupted returns a clearer error if err was caused by the cancellation of ctx.

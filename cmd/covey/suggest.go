@@ -81,7 +81,8 @@ func explain(err error, args []string) string {
 	if hint := hints[strings.TrimSpace(path+" "+m[1])]; hint != "" {
 		return m[0] + ": " + hint
 	}
-	if suggestion := suggest(parse.Context.Model.Node, path, m[1], args); suggestion != "" {
+	all := kong.Must(newCommands()) // see withoutOtherCommands
+	if suggestion := suggest(all.Model.Node, path, m[1], args); suggestion != "" {
 		return m[0] + ": did you mean " + suggestion + "?"
 	}
 	return text

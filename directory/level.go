@@ -112,3 +112,6 @@ const LevelLineage = feature.LevelLineage
 
 // LevelPooledSessions lets a connection between nodes carry one relayed session after another.
 const LevelPooledSessions = feature.LevelPooledSessions
+
+// LevelOffice adds exceptions to lists of everyone, quota warnings, and holds that cover forwarded mail.
+const LevelOffice = feature.LevelOffice

@@ -92,6 +92,9 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	if err != nil {
 		return Receipt{}, err
 	}
+	if err := s.checkAnyShard(ctx, p); err != nil {
+		return Receipt{}, err
+	}
 	ifSpam, shards := p.planSpam(e)
 	up := s.cfg.Mailboxes.NewUpload(shards, e.Header)
 	defer up.Close()
@@ -113,10 +116,8 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 		e.Recipients, p.parts = ifSpam.recipients, ifSpam.parts
 		p.addFields()
 	}
-	for _, r := range e.Recipients { // the data may arrive long after RCPT
-		if err := s.checkStillOpen(&r); err != nil {
-			return Receipt{}, err
-		}
+	if err := s.handleMigrating(p, &e); err != nil {
+		return Receipt{}, err
 	}
 	summary := up.Summary()
 	if summary.Received > MaxReceived {
@@ -168,7 +169,7 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	if p.hasOutgoing() && p.parts[0].err == nil {
 		rec.Waiting, rec.Outgoing = len(p.parts[0].outgoing.Recipients), p.parts[0].number
 	}
-	if rec.Queued+rec.Waiting > 0 {
+	if rec.Queued+rec.Waiting > 0 || slices.ContainsFunc(e.Recipients, func(r Recipient) bool { return p.waits(&r) }) {
 		rec.InQueue = p.inQueue(e.Recipients)
 	}
 	return rec, nil

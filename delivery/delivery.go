@@ -172,11 +172,8 @@ func (s *Service) recipientAt(ctx context.Context, to covey.Address, when time.T
 	default:
 		err = s.checkTargets(ctx, &r)
 	}
-	if err == nil && r.localForward {
-		var direct directory.Expansion
-		if direct, err = s.cfg.Forward.Directory.Members(ctx, to); err == nil {
-			r.direct, r.ifSpam = &direct, s.spamRecipient(ctx, r, direct)
-		}
+	if err == nil {
+		err = s.addSpamRoute(ctx, to, &r)
 	}
 	if err != nil {
 		return Recipient{}, err

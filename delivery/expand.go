@@ -49,10 +49,13 @@ type route struct {
 	fallback bool
 	awaits   storage.Awaited // set if the address has no destination at all
 
-	// shared is true if the address has several destinations, so that none may delay the others.
+	// shared is true if the address has several destinations, so that none may delay the others. It is
+	// also set for a single account whose copy has to wait in the same way.
 	shared bool
 	full   map[covey.AccountID]error
 	down   map[covey.ShardID]error
+
+	deferred error // the outcome of a recipient that was taken out of the transaction after DATA
 }
 
 // forwards reports whether all nodes support forwarding and lists.
@@ -149,9 +152,8 @@ func (s *Service) checkShard(ctx context.Context, id covey.ShardID) error {
 	return s.cfg.Mailboxes.Room(id)
 }
 
-// checkMembers records which accounts of a shared recipient cannot receive mail now. It fails only
-// if no destination can.
-func (s *Service) checkMembers(ctx context.Context, r *Recipient) error {
+// findDownShards sets r.down.
+func (s *Service) findDownShards(ctx context.Context, r *Recipient) {
 	var shards []covey.ShardID
 	for _, t := range r.Targets {
 		if !slices.Contains(shards, t.Shard) {
@@ -164,12 +166,19 @@ func (s *Service) checkMembers(ctx context.Context, r *Recipient) error {
 		wg.Go(func() { errs[i] = s.checkShard(ctx, id) })
 	}
 	wg.Wait()
-	r.full, r.down = make(map[covey.AccountID]error), make(map[covey.ShardID]error)
+	r.down = make(map[covey.ShardID]error)
 	for i, err := range errs {
 		if err != nil {
 			r.down[shards[i]] = err
 		}
 	}
+}
+
+// checkMembers records which accounts of a shared recipient cannot receive mail now. It fails only
+// if no destination can.
+func (s *Service) checkMembers(ctx context.Context, r *Recipient) error {
+	s.findDownShards(ctx, r)
+	r.full = make(map[covey.AccountID]error)
 	var last error
 	usable := false
 	for _, t := range r.Targets {

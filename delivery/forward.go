@@ -53,6 +53,9 @@ type forwarder struct {
 	wanted    map[covey.AccountID]bool              // accounts that get a copy whatever their forwards say
 	waiting   map[covey.AccountID]waitingMember
 	quiet     map[covey.Address]bool // forwarding addresses that were reached only with NOTIFY=NEVER
+
+	requested  map[covey.AccountID]Notify // see noteRequest
+	envelopeID string                     // the user's ENVID, for reports about waiting copies
 }
 
 // A waitingMember is an account that cannot accept the message yet. Its copy waits in the outbound
@@ -86,6 +89,7 @@ func (s *Service) planForwards(p *plan, e Envelope, id covey.DeliveryID, summary
 	f := s.newForwarder(id, p.from, summary, p.fields)
 	if p.forwarder = f; e.Submission != nil {
 		f.trust = storage.SenderLoggedIn
+		f.envelopeID = e.Submission.EnvelopeID
 	}
 	f.sender = s.senderAccount(e, f.trust)
 	for i := range e.Recipients {
@@ -136,6 +140,7 @@ func (f *forwarder) addRecipient(r *Recipient) error {
 			via.Domain = cmp.Or(via.Domain, t.Address.Domain) // <postmaster> has no domain
 			f.waiting[t.ID] = waitingMember{t.Address, via, cause}
 			f.noteNotify(via, r)
+			f.noteRequest(t.ID, r)
 		}
 	}
 	return nil
@@ -244,6 +249,8 @@ func (f *forwarder) complete(cmd *storage.Deliver, aliases []storage.Addressee) 
 		a.Forward.NoCopy = a.Forward.NoCopy && !f.wanted[a.Forward.Judge]
 		switch {
 		case a.Forward.Member != 0:
+			a.Notify = cmp.Or(f.requested[a.Forward.Member], a.Notify)
+			out.EnvelopeID = f.envelopeID
 			f.log("member deferred", a.Address, a.Forward.Via, f.waiting[a.Forward.Member].cause)
 		case a.Awaits() != 0:
 			f.log("member deferred", a.Address, a.Forward.Via, errNoPostmaster)

@@ -50,7 +50,11 @@ func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *stor
 		p.fields = s.submitterFields(m.Sender, m.Account, bounces)
 	}
 	for i, r := range m.Recipients {
-		if rcpts[i], unresolved[i] = s.queuedRecipient(ctx, r.Addressee, m.Time); unresolved[i] != nil {
+		rcpts[i], unresolved[i] = s.queuedRecipient(ctx, r.Addressee, m.Time)
+	}
+	joinWaitingMembers(rcpts, unresolved)
+	for i, r := range m.Recipients {
+		if unresolved[i] != nil {
 			rcpts[i] = Recipient{}
 		} else if r.Forward.Fields != "" {
 			p.fields = []byte(r.Forward.Fields)
@@ -75,9 +79,8 @@ func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *stor
 	return outcomes
 }
 
-// queuedRecipient resolves a local recipient in the outbound queue. Only a waiting member of an
-// alias and the target of a redirect have their quota checked; the others passed that check when
-// the message was accepted.
+// queuedRecipient resolves a local recipient in the outbound queue. It fails for a single account
+// that is full or migrating, which therefore stays in that queue.
 func (s *Service) queuedRecipient(ctx context.Context, a storage.Addressee, accepted time.Time) (Recipient, error) {
 	if a.Awaits() != 0 {
 		return s.queuedPostmaster(ctx, a, accepted)
@@ -103,7 +106,14 @@ func (s *Service) queuedRecipient(ctx context.Context, a storage.Addressee, acce
 	if r.Notify = a.Notify; a.Forwarded() && !r.shared {
 		return r, s.checkTargets(ctx, &r)
 	}
-	return r, s.checkStillOpen(&r)
+	if s.forwards() { // otherwise the quota was checked when the message was accepted
+		s.findFullAccounts(&r)
+	}
+	err = s.checkStillOpen(&r)
+	if err == nil && !r.shared && len(r.full) > 0 {
+		err = r.full[r.Targets[0].ID]
+	}
+	return r, err
 }
 
 // expandQueued is like expand, but for the destinations that the address had when it was accepted.

@@ -114,7 +114,7 @@ func (p *plan) retriedShards(e Envelope, outcomes []error) func(covey.ShardID) b
 func (p *plan) inQueue(rcpts []Recipient) []bool {
 	list := make([]bool, len(rcpts))
 	for i, r := range rcpts {
-		list[i] = p.isOutgoing(&r) || r.fallback || slices.ContainsFunc(r.Targets, func(t directory.Account) bool {
+		list[i] = p.isOutgoing(&r) || r.fallback || p.waits(&r) || slices.ContainsFunc(r.Targets, func(t directory.Account) bool {
 			return slices.ContainsFunc(p.parts, func(d part) bool { return d.queued && d.shard == t.Shard })
 		})
 	}
@@ -286,6 +286,7 @@ func (p *plan) outcomes(rcpts []Recipient) []error {
 			out[i] = p.parts[0].err
 			continue
 		}
+		out[i] = r.deferred
 		if r.fallback && len(r.Targets) == 0 {
 			shard, _ := r.forwardShard()
 			out[i] = p.parts[p.index(shard)].err

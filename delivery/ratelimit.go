@@ -147,7 +147,7 @@ func (s *Service) CheckResubmit(ctx context.Context, m *storage.OutgoingMessage)
 		if err != nil {
 			continue // left for the actual submission to check
 		}
-		if _, err = s.Recipient(ctx, to); errors.Is(err, covey.Denied) && s.cfg.Outgoing != nil && s.cfg.Outgoing.Supported() {
+		if _, err = s.submittedRecipient(ctx, to); errors.Is(err, covey.Denied) && s.cfg.Outgoing != nil && s.cfg.Outgoing.Supported() {
 			external++
 		} else if err != nil {
 			return to, err

@@ -34,7 +34,9 @@ func (s *Service) reportRecipients(ctx context.Context, shard covey.ShardID, to 
 	if err != nil {
 		return nil, err
 	}
-	accounts, err := s.senders(ctx, m.Account, to, m.Time)
+	// A waiting copy is queued in its recipient's shard, where the envelope names no account.
+	sender := cmp.Or(m.Account, m.Recipients[0].Forward.SenderAccount)
+	accounts, err := s.senders(ctx, sender, to, m.Time)
 	if err != nil {
 		return nil, err
 	}

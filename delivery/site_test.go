@@ -28,6 +28,7 @@ type site struct {
 	t      *testing.T
 	dir    *directory.Service
 	people map[string]directory.Account
+	down   map[covey.ShardID]error // what Config.Reachable returns
 }
 
 const siteShards = 2
@@ -50,6 +51,7 @@ func newSite(t *testing.T, level uint32) *site {
 	yes := func() bool { return true }
 	s.fixture = fixture{delivery.New(delivery.Config{
 		Directory: s.dir, Mailboxes: c.Service, Shards: c, Now: c.Now, Node: 1, Boot: 1, CheckMigrating: s.dir.CheckMigrating,
+		Reachable: func(_ context.Context, id covey.ShardID) error { return s.down[id] },
 		Forward: &delivery.ForwardConfig{
 			Directory: s.dir, Logger: slog.New(slog.DiscardHandler), Hostnames: func() []string { return []string{"mx1.host.test", "mx2.other.test"} },
 		},

@@ -19,6 +19,20 @@ func (s *Service) clusterDecision(from string, summary *message.Summary, r inbou
 	return r.Decision.For(s.cfg.Forward.ClusterLists(sender, summary, r.Decision))
 }
 
+// addSpamRoute sets r.direct and r.ifSpam if an account forwards to a local address.
+func (s *Service) addSpamRoute(ctx context.Context, to covey.Address, r *Recipient) error {
+	if !r.localForward {
+		return nil
+	}
+	direct, err := s.cfg.Forward.Directory.Members(ctx, to)
+	if err != nil {
+		return err
+	}
+	r.ifSpam = s.spamRecipient(ctx, *r, direct)
+	r.direct = &direct
+	return nil
+}
+
 // spamRecipient returns r without the destinations that it reaches through an account's forwarding
 // to a local address. It returns nil if a forwarding account cannot receive mail now, because that
 // must not delay the mail that is not spam. x has the members of r.

@@ -29,7 +29,7 @@ func TestMigratingAccountDefersEverything(t *testing.T) {
 		return "AUTH PLAIN " + base64.StdEncoding.EncodeToString([]byte("\x00"+user+"@example.org\x00secret"))
 	}
 	dial(t, n, "submission").say("EHLO client.example.net", "250 ", plain("alice"), "454", plain("bob"), "235",
-		"MAIL FROM:<bob@example.org>", "250", "RCPT TO:<alice@example.org>", "451 4.2.1")
+		"MAIL FROM:<bob@example.org>", "250", "RCPT TO:<alice@example.org>", "250")
 	dial(t, n, "imap").say("a1 LOGIN alice@example.org secret", "a1 NO [UNAVAILABLE]")
 	dial(t, n, "pop3").say("USER alice@example.org", "+OK", "PASS secret", "-ERR [SYS/TEMP]")
 	_ = session.Write("a3 NOOP") // the node may have closed the connection already

@@ -102,7 +102,7 @@ func (s *Service) reportForwards(t *leaderTerm, m *storage.OutgoingMessage, entr
 	}
 	msg := report.Message{
 		Host: s.cfg.Hostname, Domain: parseStoredAddress(f.Via).Domain, Date: s.cfg.Now(), Sender: to, Arrived: m.Time, Recipients: entries,
-		Forwarded: to != sender, Full: to != sender,
+		Forwarded: to != sender, Full: to != sender, EnvelopeID: m.EnvelopeID,
 	}
 	err = s.deliverForwardReport(t, m, msg, subject)
 	if errors.Is(err, covey.Conflict) {

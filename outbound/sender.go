@@ -303,6 +303,9 @@ func (s *sender) alert(text, server, cause string) {
 	}
 }
 
+// mailboxFullReply is the reason recorded for a local recipient that is over quota. The sender sees it.
+const mailboxFullReply = "4.2.2 mailbox is full: the account is over quota"
+
 // deliver delivers a queued message to the mailboxes of local recipients.
 func (s *sender) deliver(ctx context.Context, j job) (results []storage.AttemptResult) {
 	for i, err := range s.cfg.Deliver(ctx, j.Shard, &j.Message) {
@@ -310,6 +313,8 @@ func (s *sender) deliver(ctx context.Context, j job) (results []storage.AttemptR
 		switch {
 		case errors.Is(err, covey.NotFound):
 			end, reply = storage.Refused, "5.1.1 no such user: the account no longer exists"
+		case errors.Is(err, covey.OverQuota):
+			end, reply = storage.PutOff, mailboxFullReply
 		case err != nil: // if the domain is no longer ours, the retry goes to its MX
 			end, reply = storage.PutOff, err.Error()
 		}
@@ -329,7 +334,7 @@ func (s *sender) retryDelay(m *storage.OutgoingMessage, to storage.OutgoingRecip
 	switch {
 	case to.Reply == overLimitReply:
 		return min(time.Duration(to.Tries)*overLimitDelay, maxOverLimitDelay)
-	case (to.Forward.Member != 0 || to.Awaits() != 0) && to.Tries > quickMemberRetries:
+	case (to.Forward.Member != 0 || to.Awaits() != 0 || to.Reply == mailboxFullReply) && to.Tries > quickMemberRetries:
 		return memberRetryDelay
 	case s.cfg.Local(to.Domain):
 		return min(time.Duration(to.Tries)*5*time.Second, time.Minute)

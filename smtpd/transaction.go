@@ -16,6 +16,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/submission"
 )
@@ -116,12 +117,20 @@ type resolver struct {
 	hostname string
 }
 
-func (r *resolver) Recipient(ctx context.Context, to covey.Address) (delivery.Recipient, error) {
-	rcpt, err := r.Delivery.Recipient(ctx, to)
+// RecipientFor implements submission.TransactionResolver.
+func (r *resolver) RecipientFor(ctx context.Context, to covey.Address, user *directory.Account, earlier []delivery.Recipient) (delivery.Recipient, error) {
+	rcpt, err := r.lookup(ctx, to, user, earlier)
 	if errors.Is(err, covey.Denied) && strings.EqualFold(to.Local, "postmaster") && strings.EqualFold(to.Domain, r.hostname) {
-		return r.Delivery.Recipient(ctx, covey.Address{Local: to.Local})
+		return r.lookup(ctx, covey.Address{Local: to.Local}, user, earlier)
 	}
 	return rcpt, err
+}
+
+func (r *resolver) lookup(ctx context.Context, to covey.Address, user *directory.Account, earlier []delivery.Recipient) (delivery.Recipient, error) {
+	if t, ok := r.Delivery.(submission.TransactionResolver); ok {
+		return t.RecipientFor(ctx, to, user, earlier)
+	}
+	return r.Recipient(ctx, to)
 }
 
 // addRecipient adds a recipient to the transaction and returns the reply to RCPT.

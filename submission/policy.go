@@ -64,6 +64,14 @@ type Resolver interface {
 	Outside(from covey.AccountID, to covey.Address, others int) (delivery.Recipient, error)
 }
 
+// A TransactionResolver is a Resolver that takes the rest of the transaction into account. Recipients
+// uses RecipientFor instead of Recipient if its Resolver has that method.
+type TransactionResolver interface {
+	RecipientFor(ctx context.Context, to covey.Address, user *directory.Account, earlier []delivery.Recipient) (delivery.Recipient, error)
+}
+
+var _ TransactionResolver = (*delivery.Service)(nil)
+
 // A RecipientError reports that a recipient was rejected or deferred.
 type RecipientError struct {
 	To  covey.Address
@@ -96,7 +104,7 @@ func (r *Recipients) Add(ctx context.Context, to covey.Address) (int, error) {
 	if len(r.List) == r.Max {
 		return 0, userError(covey.Limit, fmt.Sprintf("too many recipients (the limit is %d)", r.Max))
 	}
-	rcpt, err := r.Resolver.Recipient(ctx, to)
+	rcpt, err := r.resolve(ctx, to)
 	external := r.User != nil && errors.Is(err, covey.Denied)
 	if external {
 		rcpt, err = r.Resolver.Outside(r.User.Actor().ID, to, r.external)
@@ -112,4 +120,11 @@ func (r *Recipients) Add(ctx context.Context, to covey.Address) (int, error) {
 	}
 	r.List = append(r.List, rcpt)
 	return len(r.List) - 1, nil
+}
+
+func (r *Recipients) resolve(ctx context.Context, to covey.Address) (delivery.Recipient, error) {
+	if t, ok := r.Resolver.(TransactionResolver); ok {
+		return t.RecipientFor(ctx, to, r.User, r.List)
+	}
+	return r.Resolver.Recipient(ctx, to)
 }

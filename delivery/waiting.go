@@ -1,0 +1,143 @@
+package delivery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/storage"
+)
+
+// A mail server retries a deferred recipient on its own, but a mail client gives up on the whole
+// message. After a login, an account that cannot receive mail now is therefore treated like a member
+// of a list: the message is accepted, and that account's copy waits in a queue.
+
+// RecipientFor is like Recipient for the next recipient of a transaction. The user is nil if the
+// sender has not logged in. Otherwise a full, migrating or unreachable account is accepted too.
+func (s *Service) RecipientFor(ctx context.Context, to covey.Address, user *directory.Account, earlier []Recipient) (Recipient, error) {
+	if user == nil {
+		return s.Recipient(ctx, to)
+	}
+	return s.submittedRecipient(ctx, to)
+}
+
+// submittedRecipient is like Recipient for a sender who has logged in.
+func (s *Service) submittedRecipient(ctx context.Context, to covey.Address) (Recipient, error) {
+	if !s.forwards() {
+		return s.Recipient(ctx, to)
+	}
+	r, err := s.expand(ctx, to)
+	if err != nil {
+		return Recipient{}, err
+	}
+	s.findDownShards(ctx, &r)
+	// Only an account's own shard can queue the forwards that depend on it.
+	if _, judge := r.forwardShard(); judge == 0 && len(r.Targets) > 0 && len(r.forwards) > 0 {
+		return Recipient{}, r.down[r.Targets[0].Shard]
+	}
+	s.findFullAccounts(&r)
+	r.shared = r.shared || len(r.down)+len(r.full) > 0 // for migrating accounts, see handleMigrating
+	return r, s.addSpamRoute(ctx, to, &r)
+}
+
+// findFullAccounts sets r.full. An account whose usage cannot be read does not count as full.
+func (s *Service) findFullAccounts(r *Recipient) {
+	r.full = nil
+	for _, t := range r.Targets {
+		err := s.checkQuota(t)
+		if !errors.Is(err, covey.OverQuota) || !r.shared && !r.keepsCopy(t.ID) {
+			continue
+		}
+		if r.full == nil {
+			r.full = make(map[covey.AccountID]error)
+		}
+		r.full[t.ID] = err
+	}
+}
+
+// checkAnyShard returns an error if RCPT found none of the plan's shards available and that is still
+// so, because then no shard can queue the message for the others.
+func (s *Service) checkAnyShard(ctx context.Context, p *plan) error {
+	if len(p.parts) == 0 || slices.ContainsFunc(p.parts, func(d part) bool { return d.down == nil }) {
+		return nil
+	}
+	return s.checkShard(ctx, p.parts[0].shard)
+}
+
+// handleMigrating deals with the recipients that are migrating once the data has been read, which may
+// be long after RCPT. A recipient that has a reply of its own from a mail server's point of view is
+// deferred. The copies of the others wait, so that they delay nobody else.
+func (s *Service) handleMigrating(p *plan, e *Envelope) error {
+	for i := range e.Recipients {
+		err := s.checkStillOpen(&e.Recipients[i])
+		if err == nil {
+			continue
+		}
+		if !s.forwards() || e.Submission == nil && len(e.Recipients) == 1 {
+			return err
+		}
+		e.Recipients = slices.Clone(e.Recipients) // the original is the caller's
+		r := &e.Recipients[i]
+		if e.OneReply || e.Submission != nil || r.fallback || isMember(e.Recipients, r.Targets[0].ID) {
+			r.shared = true
+			continue
+		}
+		p.removeAccount(r.Targets[0])
+		*r = Recipient{Address: r.Address, route: route{deferred: err}}
+	}
+	return nil
+}
+
+func (p *plan) removeAccount(t directory.Account) {
+	d := &p.parts[p.index(t.Shard)]
+	d.rcpts = slices.DeleteFunc(d.rcpts, func(r storage.Recipient) bool { return r.Account == t.ID })
+	d.positions = nil
+}
+
+// isMember reports whether one of the shared recipients leads to an account.
+func isMember(rcpts []Recipient, id covey.AccountID) bool {
+	return slices.ContainsFunc(rcpts, func(r Recipient) bool {
+		return r.shared && slices.ContainsFunc(r.Targets, func(t directory.Account) bool { return t.ID == id })
+	})
+}
+
+// joinWaitingMembers clears the error of each queued recipient that has to wait and is also a member
+// of another recipient. If it waited in both places, it would get two copies.
+func joinWaitingMembers(rcpts []Recipient, errs []error) {
+	for i, err := range errs {
+		r := &rcpts[i]
+		waits := errors.Is(err, covey.OverQuota) || errors.Is(err, directory.ErrMigrating)
+		if waits && len(r.Targets) == 1 && r.Notify&NotifySuccess == 0 && isMember(rcpts, r.Targets[0].ID) {
+			r.shared = true
+			errs[i] = nil
+		}
+	}
+}
+
+// waits reports whether a recipient is a single account whose copy waits in the outbound queue.
+func (p *plan) waits(r *Recipient) bool {
+	if p.forwarder == nil || len(r.Targets) != 1 {
+		return false
+	}
+	_, ok := p.forwarder.waiting[r.Targets[0].ID]
+	return ok
+}
+
+// noteRequest records which reports a user wants about the waiting copy of one of r's accounts.
+func (f *forwarder) noteRequest(id covey.AccountID, r *Recipient) {
+	if f.trust != storage.SenderLoggedIn || r.bounceOnly {
+		return
+	}
+	notify := cmp.Or(r.Notify, NotifyFailure|NotifyDelay)
+	notify = cmp.Or(notify&^NotifySuccess, NotifyNever) // success is reported for the list as a whole
+	if earlier, ok := f.requested[id]; ok {
+		notify = mergeNotify(earlier, notify)
+	}
+	if f.requested == nil {
+		f.requested = make(map[covey.AccountID]Notify)
+	}
+	f.requested[id] = notify
+}

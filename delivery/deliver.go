@@ -195,7 +195,7 @@ func (s *Service) receive(ctx context.Context, e Envelope, up *mailbox.Upload, d
 
 // makePlan splits a transaction by shard.
 func (s *Service) makePlan(e Envelope) (*plan, error) {
-	p := &plan{from: e.From.String()}
+	p := &plan{from: e.From.String(), listsAddresses: len(e.Recipients) > 1 && s.cfg.Forward.listsAddresses()}
 	if e.Submission != nil {
 		p.queueAll = s.queuesAll(e)
 		p.resolve = p.queueAll && s.recordsOwners()

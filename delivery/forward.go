@@ -231,7 +231,7 @@ func (f *forwarder) complete(cmd *storage.Deliver, aliases []storage.Addressee) 
 		switch room := len(out.Recipients) < storage.MaxAddressees; {
 		case waits && !wanted && !f.spam:
 		case waits && room:
-			out.Recipients = append(out.Recipients, f.member(r.Account, w))
+			out.Recipients = append(out.Recipients, f.member(r, w))
 		case waits && covey.KindOf(w.cause) != covey.OverQuota:
 			return w.cause
 		default: // exceeding a quota is better than losing the message
@@ -282,10 +282,10 @@ func (f *forwarder) addAccountForwards(out *storage.Outgoing, id covey.AccountID
 	return len(list) == 0 || f.wanted[id]
 }
 
-func (f *forwarder) member(id covey.AccountID, w waitingMember) storage.Addressee {
+func (f *forwarder) member(r storage.Recipient, w waitingMember) storage.Addressee {
 	domain, _ := queueDomain(w.address.Domain) // a local domain is valid
 	return storage.Addressee{Address: w.address.String(), Domain: domain, Notify: f.notify(w.via), Forward: storage.Forward{
-		Via: w.via.String(), Sender: f.trust, SenderAccount: f.sender, Member: id, Fields: string(f.fields),
+		Via: w.via.String(), Sender: f.trust, SenderAccount: f.sender, Member: r.Account, Fields: f.memberFields(r.Prefix, w.via),
 	}}
 }
 

@@ -41,7 +41,7 @@ func (s *Service) DeliverHere(ctx context.Context, shard covey.ShardID, m *stora
 // deliverGroup is like DeliverHere for recipients that have the same result from redirectedBy.
 func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage) []error {
 	rcpts, unresolved := make([]Recipient, len(m.Recipients)), make([]error, len(m.Recipients))
-	p := &plan{from: m.Sender}
+	p := &plan{from: m.Sender, listsAddresses: s.cfg.Forward.listsAddresses()}
 	if !m.Recipients[0].Forwarded() { // a forward has its own fields
 		bounces := false
 		for _, r := range m.Recipients {
@@ -57,12 +57,16 @@ func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *stor
 		if unresolved[i] != nil {
 			rcpts[i] = Recipient{}
 		} else if r.Forward.Fields != "" {
-			p.fields = []byte(r.Forward.Fields)
+			_, p.fields = cutMemberFields(r.Forward.Fields)
 		}
 	}
 	p.addAccounts(m.Sender, rcpts)
-	p.addFields()
-	if err := s.copyToShards(ctx, shard, m, p, rcpts); err != nil {
+	err := p.listQueuedAddresses(ctx, s, shard, m, rcpts)
+	if err == nil {
+		p.addFields()
+		err = s.copyToShards(ctx, shard, m, p, rcpts)
+	}
+	if err != nil {
 		for i := range p.parts {
 			p.parts[i].err = err
 		}

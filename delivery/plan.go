@@ -27,6 +27,9 @@ type plan struct {
 	verdict   *inbound.Verdict // nil if the message was not checked
 	fields    []byte           // the verdict as header fields, or the submitterField
 	forwarder *forwarder       // nil if nothing is forwarded and no recipient is shared
+
+	listsAddresses bool // see ForwardConfig.listsAddresses
+	repeated       bool // several recipients lead to one account
 }
 
 // A part is the share of a transaction that goes to one shard. Each account appears once, even if
@@ -142,6 +145,9 @@ func (p *plan) addAccounts(from string, rcpts []Recipient) {
 			p.parts[i].aliasForwards = true
 		}
 	}
+	if p.repeated && p.listsAddresses {
+		p.listAddresses(from, rcpts)
+	}
 	for _, r := range rcpts {
 		for shard, err := range r.down {
 			p.parts[p.index(shard)].down = err
@@ -201,6 +207,7 @@ func (p *plan) add(t directory.Account, from string, rcpt covey.Address) {
 	lines := prefix(from, t.Address.String())
 	direct := rcpt.Key() == t.Address.Key()
 	if i := d.position(t.ID); i >= 0 {
+		p.repeated = true
 		if direct { // the account's own address takes precedence over aliases
 			d.rcpts[i].Prefix = lines
 		}

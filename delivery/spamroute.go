@@ -79,7 +79,7 @@ func (p *plan) planSpam(e Envelope) (*spamPlan, []covey.ShardID) {
 			r.Targets, r.route = r.ifSpam.Targets, r.ifSpam.route
 		}
 	}
-	var other plan
+	other := plan{listsAddresses: p.listsAddresses}
 	other.addAccounts(p.from, rcpts)
 	for _, id := range other.liveShards() {
 		if !slices.Contains(shards, id) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/covey-mail/covey/delivery/internal/origto"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/storage"
@@ -43,12 +44,17 @@ func (p *plan) addFields() {
 }
 
 // withFields appends the fields of a verdict to a recipient's prefix. It leaves room for the
-// shard's leader to rewrite the decision, if necessary by dropping the last lines of the prefix.
+// shard's leader to rewrite the decision, if necessary by dropping the last addresses or lines.
 func withFields(prefix, fields []byte) []byte {
 	if len(fields) == 0 {
 		return prefix
 	}
-	for len(prefix) > 0 && len(prefix)+len(fields)+inbound.RewriteMargin > maxPrefix {
+	limit := maxPrefix - len(fields) - inbound.RewriteMargin
+	if len(prefix) > limit {
+		before, list, _ := origto.Cut(prefix)
+		prefix = append(before, list.Field(limit-len(before))...)
+	}
+	for len(prefix) > 0 && len(prefix) > limit {
 		prefix = prefix[:bytes.LastIndexByte(prefix[:len(prefix)-1], '\n')+1]
 	}
 	return append(prefix, fields...)

@@ -39,7 +39,7 @@ func (x *run) carryOut(a *rules.Actions) error {
 	if err != nil {
 		return &serverError{err}
 	}
-	junk := x.decision.Spam || slices.Contains(uses, storage.Junk)
+	junk := x.decision.Spam || slices.Contains(uses, storage.Junk) && !x.wanted
 	allSent := x.addRedirects(out, a.Redirects, junk)
 	switch {
 	case len(out.Copies) > 0:
@@ -54,7 +54,7 @@ func (x *run) carryOut(a *rules.Actions) error {
 		if x.filed.Note, err = x.scriptReply(a.Vacation); err != nil {
 			return err
 		}
-	case slices.ContainsFunc(uses, func(u storage.SpecialUse) bool { return u != storage.Trash }):
+	case slices.ContainsFunc(uses, func(u storage.SpecialUse) bool { return u != storage.Trash && u != storage.Junk }):
 		x.filed.Note = x.vacationReply()
 	}
 	if len(out.Copies) == 0 {

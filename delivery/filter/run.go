@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery/internal/origto"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/rules"
@@ -48,6 +49,7 @@ type run struct {
 	set       *settings
 	in        rules.Input
 
+	wanted bool // one of several addresses keeps or redirects the message without filing it in Junk
 	filed  storage.Filed
 	events []event // for the mail log
 }
@@ -82,7 +84,12 @@ func (x *run) apply() {
 }
 
 func (x *run) applyRules() {
-	a, err := x.set.rules.Run(&x.in)
+	a, err := x.forEachAddress(func() (rules.Actions, error) {
+		if origto.HasSeveral(x.received) {
+			defer x.m.charge(time.Now())
+		}
+		return x.set.rules.Run(&x.in)
+	})
 	switch {
 	case err != nil:
 	case x.m.hasActions:
@@ -128,11 +135,18 @@ func (x *run) runScript(c compiled) error {
 	if c.err != nil {
 		return c.err
 	}
-	a, err := x.evaluate(c.script)
+	a, err := x.evaluateAll(c)
 	if err != nil {
 		return err
 	}
 	return x.carryOut(&a)
+}
+
+func (x *run) evaluateAll(c compiled) (rules.Actions, error) {
+	if !c.seesRecipient {
+		return x.evaluate(c.script)
+	}
+	return x.forEachAddress(func() (rules.Actions, error) { return x.evaluate(c.script) })
 }
 
 func (x *run) evaluate(script *sieve.Script) (rules.Actions, error) {

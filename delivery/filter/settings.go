@@ -44,6 +44,8 @@ type settings struct {
 type compiled struct {
 	script *sieve.Script
 	err    error
+
+	seesRecipient bool
 }
 
 // load returns an account's settings and, if it has an active script, that script. It skips the
@@ -112,6 +114,7 @@ func (s *Sorter) compile(m *mail, r storage.Reader, account covey.AccountID, sto
 		size := entryBytes
 		if c.script, c.err = sieve.Compile(src); c.err == nil {
 			size += c.script.Footprint()
+			c.seesRecipient = seesRecipient(src)
 		}
 		s.scripts.store(stored.Sum, c, int64(size))
 		return c, nil

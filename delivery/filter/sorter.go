@@ -23,6 +23,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/delivery/internal/origto"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/flight"
 	"github.com/covey-mail/covey/internal/memory"
@@ -132,7 +133,7 @@ func (s *Sorter) filter(id covey.ShardID, command []byte) []byte {
 	r, err := s.cfg.Local(id)
 	needsSorting := func(account covey.AccountID, prefix []byte) bool {
 		_, submitter := delivery.CutSubmitter(prefix)
-		return submitter != 0 || r.Filtered(account) || inbound.HasDecision(prefix)
+		return submitter != 0 || r.Filtered(account) || inbound.HasDecision(prefix) || origto.HasSeveral(prefix)
 	}
 	if err != nil || !storage.HasRecipient(command, needsSorting) || !s.cfg.Supported() {
 		return command
@@ -213,6 +214,10 @@ func (s *Sorter) decideAll(r storage.Reader, m *mail) (runs map[covey.AccountID]
 		received := rcpt.Prefix
 		var submitter covey.AccountID
 		if rcpt.Prefix, submitter = delivery.CutSubmitter(received); submitter != 0 {
+			changed = true
+		}
+		if origto.HasSeveral(received) {
+			rcpt.Prefix = origto.First(rcpt.Prefix)
 			changed = true
 		}
 		if rcpt.Mailbox != storage.Inbox {

@@ -95,6 +95,8 @@ var (
 	DomainTrace         = Feature{level: LevelPeople, name: "traces of a whole domain"}
 	TraceSubjects       = Feature{level: LevelPeople, name: "subjects in traces"}
 
+	FiltersPerAddress = Feature{level: LevelOffice, name: "filters that run for each address of an account"}
+
 	Lineage        = Feature{level: LevelLineage, name: "the comparison of node histories"}
 	PooledSessions = Feature{level: LevelPooledSessions, name: "pooled connections for relayed sessions"}
 )

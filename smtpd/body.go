@@ -33,25 +33,38 @@ type framing interface {
 	// next returns at least one more byte of the message. The slice is valid until the next read
 	// from the connection. It returns io.EOF only at the proper end of the message.
 	next() ([]byte, error)
+
+	// allowBare announces that bare CR and LF will be converted. It must be called before next.
+	allowBare()
 }
 
 // A body is an io.Reader for the data of one message. It rejects the whole message if it contains a
 // bare CR or LF (RFC 5321 section 2.3.8) or a NUL, or is too big. After an error every Read fails,
-// but body.finish can still find the end of the message.
+// but body.finish can still find the end of the message. See also body.convertNewlines.
 type body struct {
 	frame      framing
 	limit      int64 // maximum message size
 	drainLimit int64 // maximum bytes to read while looking for the end
 
-	size  int64  // bytes seen, after dot-unstuffing
-	rest  []byte // unread bytes from the last call to framing.next
-	cr    bool   // the last byte seen was CR
-	err   error  // the first error
-	ended bool   // the framing has ended or failed
+	newlines *newlineConverter // nil if bare CR and LF are rejected
+
+	received int64  // bytes seen, after dot-unstuffing
+	size     int64  // the same, after newlines
+	rest     []byte // unread bytes from the last call to framing.next
+	cr       bool   // the last byte seen was CR
+	err      error  // the first error
+	ended    bool   // the framing has ended or failed
+}
+
+// convertNewlines makes b convert bare CR and LF instead of rejecting them. The conversion follows the
+// framing, so it cannot create an end of data. It must be called before Read.
+func (b *body) convertNewlines() {
+	b.newlines = new(newlineConverter)
+	b.frame.allowBare()
 }
 
 func (b *body) Read(p []byte) (int, error) {
-	if len(b.rest) == 0 && !b.ended && b.err == nil {
+	for len(b.rest) == 0 && !b.ended && b.err == nil {
 		b.fetch()
 	}
 	if b.err != nil {
@@ -78,6 +91,10 @@ func (b *body) finish() error {
 // fetch reads the next part of the message into b.rest.
 func (b *body) fetch() {
 	p, err := b.frame.next()
+	b.received += int64(len(p))
+	if b.newlines != nil {
+		p = b.newlines.convert(p)
+	}
 	b.rest = p
 	b.size += int64(len(p))
 	switch {
@@ -90,13 +107,15 @@ func (b *body) fetch() {
 	case err != nil:
 		b.ended, b.err = true, err
 		return
-	case b.size > b.drainLimit:
+	case b.received > b.drainLimit:
 		b.ended, b.err = true, covey.Errorf(covey.TooBig, "%w: %w", errRunaway, tooBig(b.limit))
 		return
 	case b.size > b.limit:
 		b.setError(covey.Errorf(covey.TooBig, "message data: %w", tooBig(b.limit)))
 	}
-	b.setError(b.check(p))
+	if len(p) > 0 {
+		b.setError(b.check(p))
+	}
 }
 
 func (b *body) setError(err error) {
@@ -155,10 +174,11 @@ func buffered(in *bufio.Reader) ([]byte, error) {
 type dotFraming struct {
 	in   *bufio.Reader
 	tail [3]byte // the last bytes returned
+	bare bool    // see allowBare
 
 	// A client that doubles every CR sends CR CR LF . CR LF as the end of data and then waits for a
-	// reply. The message will be rejected anyway, so reading stops at the first pause after that
-	// sequence.
+	// reply. Reading therefore stops at the first pause after that sequence. The message is rejected,
+	// unless bare CRs are allowed and the pause follows immediately.
 	ambiguousEnd bool        // that sequence was seen
 	truncated    bool        // no input followed it
 	isSilent     func() bool // waits briefly and reports whether no input arrived; optional
@@ -168,15 +188,23 @@ func newDotFraming(in *bufio.Reader) *dotFraming {
 	return &dotFraming{in: in, tail: [3]byte{0, '\r', '\n'}}
 }
 
+func (f *dotFraming) allowBare() { f.bare = true }
+
 func (f *dotFraming) next() ([]byte, error) {
 	for {
-		if f.ambiguousEnd && f.in.Buffered() == 0 && f.isSilent != nil && f.isSilent() {
+		if f.ambiguousEnd && f.paused() {
 			f.truncated = true
+			if f.bare { // the rest of the message may be missing
+				return nil, errBareNewline
+			}
 			return nil, io.EOF
 		}
 		w, err := f.window()
 		if err != nil {
 			return nil, err
+		}
+		if f.bare && w[0] == '.' && f.afterDoubledCR() {
+			return f.dotAfterDoubledCR()
 		}
 		if w[0] != '.' || !f.atLineStart() {
 			return f.take(w), nil
@@ -188,15 +216,44 @@ func (f *dotFraming) next() ([]byte, error) {
 			f.discard(3)
 			return nil, io.EOF
 		}
+		if f.bare && (w[1] == '\r' || w[1] == '\n') { // a dot before a bare CR or LF is content
+			return f.take(w[:1]), nil
+		}
 		f.discard(1)
 		f.tail = [3]byte{0, 0, '.'}
 	}
 }
 
+// paused reports whether the client has stopped sending.
+func (f *dotFraming) paused() bool {
+	return f.in.Buffered() == 0 && f.isSilent != nil && f.isSilent()
+}
+
+func (f *dotFraming) afterDoubledCR() bool { return f.tail == [3]byte{'\r', '\r', '\n'} }
+
+// dotAfterDoubledCR is next for a dot that follows CR CR LF, if bare CRs are allowed.
+func (f *dotFraming) dotAfterDoubledCR() ([]byte, error) {
+	w, err := f.in.Peek(3)
+	switch {
+	case err != nil:
+		return nil, errLost(err)
+	case w[1] == '.':
+		return f.take(w[:2])[1:], nil
+	case string(w) != ".\r\n":
+		return f.take(w[:1]), nil
+	}
+	f.take(w)
+	if f.paused() {
+		f.truncated = true
+		return nil, io.EOF
+	}
+	return []byte(".\r\n"), nil // paused may have overwritten w
+}
+
 // window returns the buffered input and detects an ambiguous end-of-data marker.
 func (f *dotFraming) window() ([]byte, error) {
 	w, err := buffered(f.in)
-	if err == nil && w[0] == '.' && f.tail == [3]byte{'\r', '\r', '\n'} && !f.ambiguousEnd {
+	if err == nil && w[0] == '.' && f.afterDoubledCR() && !f.ambiguousEnd {
 		if w, err = f.in.Peek(3); err != nil {
 			return nil, errLost(err)
 		}
@@ -240,16 +297,31 @@ type chunkFraming struct {
 	last      bool
 	more      func() (chunk, error) // acknowledges a chunk and waits for the next BDAT
 	tail      [2]byte               // the last bytes returned; initially zero
+	bare      bool                  // see allowBare
+}
+
+func (f *chunkFraming) allowBare() { f.bare = true }
+
+// missingEnd returns the bytes that would complete the last line.
+func (f *chunkFraming) missingEnd() string {
+	switch {
+	case f.tail == [2]byte{}, f.tail == [2]byte{'\r', '\n'}, f.bare && f.tail[1] == '\n':
+		return ""
+	case f.bare && f.tail[1] == '\r':
+		return "\n"
+	}
+	return "\r\n"
 }
 
 func (f *chunkFraming) next() ([]byte, error) {
 	for f.remaining == 0 {
-		if f.last && (f.tail == [2]byte{} || f.tail == [2]byte{'\r', '\n'}) {
-			return nil, io.EOF
-		}
 		if f.last {
+			end := f.missingEnd()
+			if end == "" {
+				return nil, io.EOF
+			}
 			f.tail = [2]byte{'\r', '\n'}
-			return []byte("\r\n"), nil
+			return []byte(end), nil
 		}
 		c, err := f.more()
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 const smuggled = "MAIL FROM:<evil@remote.example>\r\nRCPT TO:<alice@example.org>\r\nDATA\r\nevil\r\n"
 
 // deceptions are ends of data that are none: with each, everything up to the
-// real end is one message, and refused.
+// real end is one message. It is refused, except for a bare CR or LF after a login.
 var deceptions = []struct{ end, code string }{
 	{"\n.\n", "550 5.5.2"},
 	{"\n.\r\n", "550 5.5.2"},
@@ -38,12 +38,12 @@ var deceptions = []struct{ end, code string }{
 
 // TestSmuggling tries them from loopback, over LMTP too.
 func TestSmuggling(t *testing.T) {
-	for _, kind := range []Kind{MX, LMTP, Submissions} {
+	for _, kind := range []Kind{MX, LMTP, Submission, Submissions} {
 		for _, d := range deceptions {
 			t.Run(fmt.Sprintf("%s/%q", kind, d.end), func(t *testing.T) {
 				r := newRig(t)
 				var c *client
-				if kind == Submissions {
+				if kind.isSubmission() {
 					c = r.loggedIn(kind)
 					c.run("> MAIL FROM:<alice@example.org>\n< 250\n> RCPT TO:<bob@example.org>\n< 250\n")
 				} else {
@@ -52,11 +52,17 @@ func TestSmuggling(t *testing.T) {
 				}
 				c.run("> DATA\n< 354\n")
 				c.send("Subject: one\r\n\r\nbody" + d.end + smuggled + "\r\n.\r\n")
-				c.expect(d.code)
+				code, want := d.code, 0
+				if kind.isSubmission() && code == "550 5.5.2" {
+					code, want = "250", 1
+				}
+				c.expect(code)
 				// In sync: the next reply is to the next command.
 				c.run("> RSET\n< 250\n> QUIT\n< 221\n<EOF")
-				if got := r.mail.messages(); len(got) != 0 {
+				if got := r.mail.messages(); len(got) != want {
 					t.Errorf("taken: %+v", got)
+				} else if want == 1 && !strings.Contains(strings.ReplaceAll(got[0].Body, "\r\n\r\n", "\r\n"), "body\r\n.\r\n"+smuggled) {
+					t.Errorf("the dot and the commands are not content: %q", got[0].Body)
 				}
 				if got := r.mail.lookups(); len(got) != 1 {
 					t.Errorf("recipients looked up: %q", got)

@@ -225,6 +225,9 @@ func temporary(err error) bool {
 // error for all of them. On return, the data has been read to the end or the session is over.
 func (s *session) transfer(f framing) ([]error, error) {
 	b := &body{frame: f, limit: s.c.srv.cfg.MaxMessageBytes, drainLimit: s.c.srv.drainLimit()}
+	if s.user != nil { // the owner of a scanner cannot fix its software
+		b.convertNewlines()
+	}
 	s.c.raw.BeginBody()
 	receipt, err := s.deliver(b)
 	dataErr := b.finish()

@@ -62,7 +62,7 @@ func (s *Service) checkInBackground(c Conn, n loginName, pass string, t *attempt
 
 // checkAbandoned counts a wrong password, and caches a correct one for the client's retry.
 func (s *Service) checkAbandoned(ctx context.Context, c Conn, n loginName, pass string, t *attempt) {
-	_, reason, err := s.verifyMainByName(ctx, n, pass)
+	_, reason, err := s.verifyMainByName(withClient(ctx, c), n, pass)
 	switch {
 	case errors.Is(err, errUnconfirmed) && ctx.Err() == nil:
 		s.countGuess(t, pass)

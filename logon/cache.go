@@ -18,10 +18,10 @@ import (
 // not delay revocation: every login reads the account's state and its stored hash first.
 const passwordCacheTTL = 24 * time.Hour
 
-// A cacheKey identifies a correct password in a passwordCache.
+// A cacheKey identifies a password in a passwordCache.
 type cacheKey = [sha256.Size]byte
 
-// A passwordCache caches correct credentials. It stores no passwords, only an HMAC of the account
+// A passwordCache caches checked credentials. It stores no passwords, only an HMAC of the account
 // ID, stored hash and password, under a random key that exists only in this process. A password
 // change alters the stored hash, which invalidates the entry. Entries are much cheaper to crack
 // than stored hashes, so they must never be written to disk or sent to another node.

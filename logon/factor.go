@@ -179,7 +179,7 @@ func (s *Service) RemoveSecondFactor(ctx context.Context, a directory.Account) e
 func (s *Service) Confirm(ctx context.Context, c Conn, a directory.Account, pass string) error {
 	n := s.parseName(a.Address.String())
 	_, err := s.runAttempt(ctx, c, n, pass, func() (directory.Account, string, error) {
-		return s.verifyMainByName(ctx, n, pass)
+		return s.verifyMainByName(withClient(ctx, c), n, pass)
 	})
 	return err
 }

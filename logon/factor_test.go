@@ -207,7 +207,7 @@ func TestKnownPlacesOutlastTheProcess(t *testing.T) {
 		from, pass string
 		want       error
 	}{
-		{"203.0.113.1", "wrong", covey.Denied}, {"203.0.113.2", "wrong", covey.Denied}, {"203.0.113.3", "secret", covey.Limit},
+		{"203.0.113.1", "wrong", covey.Denied}, {"203.0.113.2", "other", covey.Denied}, {"203.0.113.3", "secret", covey.Limit},
 		{"192.0.2.1", "wrong", covey.Denied}, {"192.0.2.1", "secret", nil},
 	} {
 		if _, err := s.Password(t.Context(), from(tt.from), "alice", tt.pass); !errors.Is(err, tt.want) {

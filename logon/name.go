@@ -20,6 +20,7 @@ type loginName struct {
 	addr   covey.Address // lower case, with a domain; zero if the name is not a valid address
 	key    string        // the rate limiter's key
 	quoted string        // truncated and quoted for logging
+	scram  bool          // the name is from a SCRAM exchange
 
 	mailbox *loginName // the shared mailbox that the user asks for, or nil
 }

@@ -109,8 +109,7 @@ func (l *rateLimiter) countRemote(p pair, success bool, now time.Time) {
 		return
 	}
 	t := l.newAttempt(p)
-	t.count(now)
-	if t.known != nil {
-		t.known.takeToken(now)
-	}
+	l.addScramWindow(t) // an outcome does not name its mechanism
+	l.count(t, 0, now)
+	l.countDelay(p.from, now)
 }

@@ -70,7 +70,7 @@ func TestOneAccountAtThreeNodes(t *testing.T) {
 		}
 		for i := range 100 {
 			at := from(fmt.Sprintf("203.0.113.%d", i))
-			if _, err := nodes[i%3].Password(t.Context(), at, "alice", "wrong"); !errors.Is(err, covey.Denied) {
+			if _, err := nodes[i%3].Password(t.Context(), at, "alice", fmt.Sprint("wrong", i)); !errors.Is(err, covey.Denied) {
 				t.Fatalf("failure %d: %v, want denied", i+1, err)
 			}
 		}

@@ -3,7 +3,6 @@ package logon
 import (
 	"context"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +22,12 @@ type rateLimiter struct {
 	addrs    *recent.Map[netip.Prefix, *window]
 	accounts *recent.Map[string, *window] // failures from addresses that have never logged in to the account
 	known    *recent.Map[pair, *window]   // failures from addresses that have logged in to the account before
+	scram    *recent.Map[pair, *window]   // failures that used SCRAM, or may have; see scramShare
+	guesses  *recent.Map[pair, recentGuesses]
+
+	// delays holds the failures of each address including repeats, so that the delay of a reply does
+	// not reveal whether someone else has tried the same password.
+	delays *recent.Map[netip.Prefix, *window]
 }
 
 // A pair is a client IP address and the account that the client is logging in to.
@@ -40,10 +45,11 @@ type window struct {
 	done     chan struct{} // closed when a pending attempt ends; nil if there are no waiters
 	queue    chan struct{} // held by the one attempt that waits for done, so that thousands do not wake each time
 
+	guesses recentGuesses // used only for accounts
+
 	// The remaining fields are used only for known pairs, which have logged in successfully before.
-	sharedAt      time.Time // when a node last announced the pair to the others
-	refilledAt    time.Time // when the token bucket of guesses will be full again
-	recentGuesses [4]uint64 // fingerprints of wrong passwords, newest first
+	sharedAt   time.Time // when a node last announced the pair to the others
+	refilledAt time.Time // when the token bucket of guesses will be full again
 }
 
 // Guesses from a known address are limited by a token bucket that holds guessBurst wrong passwords
@@ -59,17 +65,9 @@ const (
 	guessInterval = 3 * time.Minute
 )
 
-// isRepeat reports whether a password fingerprint matches one of a known pair's recent wrong
-// passwords, and records it if not. A fingerprint of 0 (password not available) is never a repeat.
-func (w *window) isRepeat(guess uint64) bool {
-	i := slices.Index(w.recentGuesses[:], guess)
-	if guess == 0 || i >= 0 {
-		return guess != 0
-	}
-	copy(w.recentGuesses[1:], w.recentGuesses[:])
-	w.recentGuesses[0] = guess
-	return false
-}
+// scramShare is how many accounts can fail with SCRAM all the time without using up the allowance of
+// their address. SCRAM hides repeats, so each account is limited to a part of that allowance instead.
+const scramShare = 3
 
 // limitError returns an error that describes the limit that was reached. Its text is for the log,
 // not for the client.
@@ -108,7 +106,10 @@ func (l *rateLimiter) knownWindow() window { return window{span: time.Minute, li
 type attempt struct {
 	pair     pair
 	known    *window // the pair's window; nil if the address is not known to the account
-	windows  []*window
+	account  *window // the account's window; nil if the address is known to it
+	addr     *window
+	scram    *window   // nil unless the attempt may use SCRAM
+	windows  []*window // the windows in which the attempt is pending
 	enforced []*window // the subset of windows that can reject the attempt
 }
 
@@ -118,13 +119,16 @@ func newRateLimiter(perAddr, perDay, entries int) *rateLimiter {
 		addrs:    recent.New[netip.Prefix, *window](entries),
 		accounts: recent.New[string, *window](entries),
 		known:    recent.New[pair, *window](entries),
+		scram:    recent.New[pair, *window](entries),
+		guesses:  recent.New[pair, recentGuesses](entries),
+		delays:   recent.New[netip.Prefix, *window](entries),
 	}
 }
 
 // begin starts an attempt. It first waits if attempts in progress could reach the failure limit. It
 // returns Limit if there have been too many failures, and Unavailable if ctx is done first. The
 // caller must end the attempt with fail, succeed or cancel.
-func (l *rateLimiter) begin(ctx context.Context, from netip.Addr, user string, now func() time.Time) (*attempt, error) {
+func (l *rateLimiter) begin(ctx context.Context, from netip.Addr, n loginName, now func() time.Time) (*attempt, error) {
 	var held chan struct{} // the queue in which this attempt is first
 	leave := func() {
 		if held != nil {
@@ -134,7 +138,7 @@ func (l *rateLimiter) begin(ctx context.Context, from netip.Addr, user string, n
 	}
 	defer leave()
 	for {
-		t, wait, err := l.admit(pair{history.Place(from), user}, now())
+		t, wait, err := l.admit(from, n, now())
 		if t != nil || err != nil {
 			return t, err
 		}
@@ -158,11 +162,17 @@ func (l *rateLimiter) begin(ctx context.Context, from netip.Addr, user string, n
 type busyWindow struct{ queue, done chan struct{} }
 
 // admit returns a new attempt, a window to wait for before calling again, or a Limit error.
-func (l *rateLimiter) admit(p pair, now time.Time) (*attempt, busyWindow, error) {
+func (l *rateLimiter) admit(from netip.Addr, n loginName, now time.Time) (*attempt, busyWindow, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t := l.newAttempt(p)
+	t := l.newAttempt(pair{history.Place(from), n.key})
+	if n.scram {
+		l.addScramWindow(t)
+	}
 	for _, w := range t.enforced {
+		if w == t.scram && w.full(now) {
+			return nil, busyWindow{}, covey.Errorf(covey.Limit, "too many failed logins to this account from this address (limit %d per minute with SCRAM)", w.limit)
+		}
 		if w.full(now) || w.exhausted(now) {
 			return nil, busyWindow{}, w.limitError(now)
 		}
@@ -188,11 +198,21 @@ func (l *rateLimiter) admit(p pair, now time.Time) (*attempt, busyWindow, error)
 func (l *rateLimiter) newAttempt(p pair) *attempt {
 	addr := loadOrCreate(l.addrs, p.from, window{span: time.Minute, limit: l.perAddr})
 	if w, ok := l.known.Load(p); ok {
-		return &attempt{pair: p, known: w, windows: []*window{addr, w}, enforced: []*window{w}}
+		return &attempt{pair: p, addr: addr, known: w, windows: []*window{addr, w}, enforced: []*window{w}}
 	}
 	account := loadOrCreate(l.accounts, p.user, window{span: 24 * time.Hour, limit: l.perDay})
 	both := []*window{addr, account}
-	return &attempt{pair: p, windows: both, enforced: both}
+	return &attempt{pair: p, addr: addr, account: account, windows: both, enforced: both}
+}
+
+// addScramWindow limits an attempt to its account's share of the address's allowance. A known pair does
+// not depend on that allowance, so it may go on, and its further failures count only for itself.
+func (l *rateLimiter) addScramWindow(t *attempt) {
+	t.scram = loadOrCreate(l.scram, t.pair, window{span: time.Minute, limit: max(1, (l.perAddr-1)/scramShare)})
+	if t.known == nil {
+		t.windows = append(t.windows, t.scram)
+		t.enforced = t.windows
+	}
 }
 
 // isKnown reports whether an address has logged in to an account before.
@@ -241,27 +261,59 @@ func (t *attempt) end() {
 	}
 }
 
-// fail ends an attempt that failed. It returns the IP address's failures in the last minute, and
-// whether to notify the other nodes. The guess argument is the password's fingerprint, or 0 if the
-// password is unknown.
+// fail ends an attempt that failed. It returns the IP address's failures in the last minute including
+// repeats, and whether to notify the other nodes. The guess argument is the password's fingerprint, or 0
+// if the password is unknown.
 func (l *rateLimiter) fail(t *attempt, guess uint64, now time.Time) (failures int, share bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t.end()
-	repeat := t.known != nil && t.known.isRepeat(guess)
-	t.count(now)
-	if t.known != nil && !repeat {
-		t.known.takeToken(now)
-	}
-	return len(t.windows[0].failures), !repeat
+	return l.countDelay(t.pair.from, now), l.count(t, guess, now)
 }
 
-// count records a failure in each of the attempt's windows that is not full.
-func (t *attempt) count(now time.Time) {
-	for _, w := range t.windows {
-		if !w.full(now) {
-			w.failures = append(w.failures, now)
+// count records a failure in the windows that have not seen its password, and reports whether it
+// counted against the account.
+func (l *rateLimiter) count(t *attempt, guess uint64, now time.Time) bool {
+	guesses, _ := l.guesses.Load(t.pair)
+	isNew := guesses.add(guess)
+	l.guesses.Store(t.pair, guesses)
+	if isNew {
+		t.countForAddress(now)
+	}
+	switch {
+	case t.known != nil && isNew:
+		t.known.add(now)
+		t.known.takeToken(now)
+		return true
+	case t.known == nil && t.account.guesses.add(guess): // a phone takes its password from address to address
+		t.account.add(now)
+		return true
+	}
+	return false
+}
+
+// countForAddress records a failure in the window of the attempt's address. See addScramWindow.
+func (t *attempt) countForAddress(now time.Time) {
+	if t.scram != nil {
+		if t.known != nil && t.scram.full(now) {
+			return
 		}
+		t.scram.add(now)
+	}
+	t.addr.add(now)
+}
+
+// countDelay records a failure in l.delays, and returns how many the address has there.
+func (l *rateLimiter) countDelay(from netip.Prefix, now time.Time) int {
+	w := loadOrCreate(l.delays, from, window{span: time.Minute, limit: l.perAddr})
+	w.add(now)
+	return len(w.failures)
+}
+
+// add records a failure, unless the window is full.
+func (w *window) add(now time.Time) {
+	if !w.full(now) {
+		w.failures = append(w.failures, now)
 	}
 }
 

@@ -70,7 +70,7 @@ func TestStrangersOnOneAccount(t *testing.T) {
 		}
 		denied, limited := 0, 0
 		for i := range 150 {
-			_, err := s.Password(t.Context(), from(fmt.Sprintf("192.0.2.%d", i)), "alice", "wrong")
+			_, err := s.Password(t.Context(), from(fmt.Sprintf("192.0.2.%d", i)), "alice", fmt.Sprint("wrong", i))
 			switch {
 			case errors.Is(err, covey.Denied):
 				denied++
@@ -103,8 +103,8 @@ func TestKnownClientBehindABadAddress(t *testing.T) {
 		if _, err := s.Password(t.Context(), c, "alice", "secret"); err != nil {
 			t.Fatal(err)
 		}
-		for range 20 {
-			s.Password(t.Context(), c, "bob", "wrong")
+		for i := range 20 {
+			s.Password(t.Context(), c, "bob", fmt.Sprint("wrong", i))
 		}
 		if _, err := s.Password(t.Context(), c, "bob", "wrong"); !errors.Is(err, covey.Limit) {
 			t.Errorf("the neighbour: %v, want limit", err)
@@ -113,7 +113,7 @@ func TestKnownClientBehindABadAddress(t *testing.T) {
 			t.Errorf("the known client: %v", err)
 		}
 		for i := range 10 {
-			if _, err := s.Password(t.Context(), c, "alice", "wrong"); !errors.Is(err, covey.Denied) {
+			if _, err := s.Password(t.Context(), c, "alice", fmt.Sprint("wrong", i)); !errors.Is(err, covey.Denied) {
 				t.Fatalf("guess %d of the known client: %v", i+1, err)
 			}
 		}
@@ -164,17 +164,17 @@ func TestWaitsEndWithContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newRateLimiter(1, 100, 10)
 		addr := netip.MustParseAddr("192.0.2.1")
-		first, err := l.begin(t.Context(), addr, "alice", time.Now)
+		first, err := l.begin(t.Context(), addr, loginName{key: "alice"}, time.Now)
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := l.begin(ctx, addr, "alice", time.Now); !errors.Is(err, covey.Unavailable) {
+		if _, err := l.begin(ctx, addr, loginName{key: "alice"}, time.Now); !errors.Is(err, covey.Unavailable) {
 			t.Errorf("begin beside a try: %v, want unavailable", err)
 		}
 		l.cancel(first)
-		if _, err := l.begin(t.Context(), addr, "alice", time.Now); err != nil {
+		if _, err := l.begin(t.Context(), addr, loginName{key: "alice"}, time.Now); err != nil {
 			t.Errorf("begin after cancel: %v", err)
 		}
 		s, _, _ := open(t, Config{Delay: time.Hour, MaxDelay: time.Hour})
@@ -192,7 +192,7 @@ func TestTablesAreBounded(t *testing.T) {
 	l := newRateLimiter(10, 100, entries)
 	for i := range 1000 {
 		addr := netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
-		x, err := l.begin(t.Context(), addr, fmt.Sprint(i), time.Now)
+		x, err := l.begin(t.Context(), addr, loginName{key: fmt.Sprint(i)}, time.Now)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -211,7 +211,7 @@ func TestTablesAreBounded(t *testing.T) {
 func TestRefusalNamesTheLimit(t *testing.T) {
 	l, now := newRateLimiter(1, 2, 10), time.Now()
 	try := func(addr, user string) error {
-		got, err := l.begin(t.Context(), netip.MustParseAddr(addr), user, func() time.Time { return now })
+		got, err := l.begin(t.Context(), netip.MustParseAddr(addr), loginName{key: user}, func() time.Time { return now })
 		if err == nil {
 			l.fail(got, 0, now)
 		}

@@ -109,15 +109,15 @@ func (p *plain) Next(response []byte) ([]byte, bool, error) {
 	n, ok := p.service.authorize(p.ctx, p.conn, p.service.parseLogin(p.ctx, p.conn, f[1]), f[0])
 	if !ok {
 		p.finished = true
-		return nil, false, p.service.denyIdentity(p.ctx, p.conn, n)
+		return nil, false, p.service.denyIdentity(p.ctx, p.conn, n, f[2])
 	}
 	return p.finish(n, f[2])
 }
 
 // denyIdentity rejects a request to act as another user. The client sees the same result as for a
 // wrong password.
-func (s *Service) denyIdentity(ctx context.Context, c Conn, n loginName) error {
-	_, err := s.runAttempt(ctx, c, n, "", func() (directory.Account, string, error) {
+func (s *Service) denyIdentity(ctx context.Context, c Conn, n loginName, pass string) error {
+	_, err := s.runAttempt(ctx, c, n, visible(pass), func() (directory.Account, string, error) {
 		return directory.Account{}, noDelegation, nil
 	})
 	return err

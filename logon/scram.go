@@ -66,6 +66,7 @@ func (s *scramServer) replay(lookup scram.CredentialLookup, messages ...string) 
 // returns a stable fake salt and keys that match no password.
 func (s *scramServer) lookup(user string) (scram.StoredCredentials, error) {
 	s.name = s.service.parseLogin(s.ctx, s.conn, user)
+	s.name.scram = true
 	var err error
 	if s.user, err = s.service.find(s.ctx, s.name); err != nil {
 		return scram.StoredCredentials{}, err

@@ -25,6 +25,9 @@
 // account (see guessBurst). All tables are bounded and evict entries that have not been used
 // recently. An evicted known address is restored from the login history.
 //
+// A wrong password that is repeated for the same account counts once on each node that sees it (see
+// recentGuesses). SCRAM hides the password, and has another limit instead (see scramShare).
+//
 // Nodes notify each other of failures and newly known addresses after a short delay (see
 // LoginOutcome). The limits therefore apply to the whole cluster, except for simultaneous attempts.
 package logon
@@ -144,6 +147,7 @@ type Service struct {
 	log         *slog.Logger
 	limiter     *rateLimiter
 	verified    *passwordCache
+	rejected    *passwordCache // wrong passwords, by rejectedKey
 	hashing     *hashQueue
 	abandoned   abandonedLogins
 	checks      flight.Group[checkKey, bool]
@@ -170,6 +174,7 @@ func New(cfg Config) (*Service, error) {
 		log:         cfg.Logger.With("component", "logon"),
 		limiter:     newRateLimiter(cfg.PerAddr, cfg.PerDay, cfg.Entries),
 		verified:    newPasswordCache(cfg.CachedPasswords),
+		rejected:    newPasswordCache(cfg.Entries),
 		hashing:     newHashQueue(runtime.GOMAXPROCS(0)),
 		abandoned:   abandonedLogins{pending: make(map[abandonedKey]bool)},
 		revocations: newRevocations(cfg.Entries),
@@ -208,8 +213,8 @@ func (s *Service) Password(ctx context.Context, c Conn, user, pass string) (dire
 }
 
 func (s *Service) password(ctx context.Context, c Conn, n loginName, pass string) (directory.Account, error) {
-	return s.logIn(ctx, c, n, pass, func() (directory.Account, string, error) {
-		a, reason, err := s.verifyPassword(ctx, c, n, pass)
+	return s.logIn(ctx, c, n, visible(pass), func() (directory.Account, string, error) {
+		a, reason, err := s.verifyPassword(withClient(ctx, c), c, n, pass)
 		if err != nil || reason != "" || n.mailbox == nil {
 			return a, reason, err
 		}
@@ -288,9 +293,9 @@ func (s *Service) runAttempt(ctx context.Context, c Conn, n loginName, pass stri
 		return directory.Account{}, err
 	}
 	s.metrics.pending.Add(1)
-	t, err := s.limiter.begin(ctx, c.Remote, n.key, s.cfg.Now)
+	t, err := s.limiter.begin(ctx, c.Remote, n, s.cfg.Now)
 	if errors.Is(err, covey.Limit) && s.restoreKnownAddress(ctx, c, n) {
-		t, err = s.limiter.begin(ctx, c.Remote, n.key, s.cfg.Now)
+		t, err = s.limiter.begin(ctx, c.Remote, n, s.cfg.Now)
 	}
 	if err != nil {
 		s.metrics.pending.Add(-1)

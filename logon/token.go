@@ -46,7 +46,7 @@ func (s *Service) Token(ctx context.Context, c Conn, secret string) (directory.T
 	name := tokenName(secret)
 	n := loginName{key: "token " + name, quoted: strconv.QuoteToASCII("token " + name)}
 	var t directory.Token
-	_, err := s.runAttempt(ctx, c, n, secret, func() (_ directory.Account, reason string, _ error) {
+	_, err := s.runAttempt(ctx, c, n, visible(secret), func() (_ directory.Account, reason string, _ error) {
 		if err := s.catchUp(ctx); err != nil { // another node may just have created or revoked it
 			return directory.Account{}, "", covey.Errorf(covey.Unavailable, "cannot confirm that the directory is up to date: %v", err)
 		}

@@ -96,8 +96,12 @@ type checkKey struct {
 	password cacheKey
 }
 
-// checkOnce calls check, unless the cache or a concurrent call with the same key has the result.
+// checkOnce calls check, unless a cache or a concurrent call with the same key has the result.
 func (s *Service) checkOnce(ctx context.Context, key checkKey, check func() (bool, error)) (bool, error) {
+	rejected := rejectedKey(ctx, key)
+	if s.rejected.has(rejected, s.cfg.Now()) {
+		return false, nil
+	}
 	ok, err := s.checks.Do(ctx, key, func() (bool, error) {
 		if s.verified.has(key.password, s.cfg.Now()) {
 			return true, nil
@@ -106,6 +110,9 @@ func (s *Service) checkOnce(ctx context.Context, key checkKey, check func() (boo
 	})
 	if err != nil && ctx.Err() != nil {
 		return false, errAbandoned
+	}
+	if err == nil && !ok {
+		s.rejected.add(rejected, s.cfg.Now())
 	}
 	return ok, err
 }

@@ -208,6 +208,7 @@ func TestGuessingIsLimited(t *testing.T) {
 	c.run(
 		guess, failed+"Incorrect user name or password",
 		guess, failed+"Incorrect user name or password",
+		"AUTH\t1\tPLAIN"+postfix+"\tresp="+plain("alice@example.org", "other"), failed+"Incorrect user name or password",
 		guess, failed+"Too many failed logins",
 		strings.Replace(guess, "192.0.2.9", "192.0.2.10", 1), failed+"Incorrect user name or password",
 	)

@@ -114,7 +114,7 @@ func TestGuessingAtThreeNodes(t *testing.T) {
 				return
 			}
 			defer d.Close()
-			if _, err := d.IMAP("LOGIN nobody@example.org wrong"); err == nil {
+			if _, err := d.IMAP("LOGIN nobody@example.org wrong" + strings.Repeat("x", i)); err == nil {
 				t.Error("let in")
 			}
 		})

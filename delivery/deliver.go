@@ -109,7 +109,7 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	}
 	if e.Submission != nil && p.verdict == nil {
 		bounces := slices.ContainsFunc(e.Recipients, func(r Recipient) bool { return r.externalDomain == "" && wantsBounce(r.Notify) })
-		p.fields = s.submitterFields(p.from, e.Submission.Account.ID, bounces)
+		p.fields = s.submitterFields(p.from, e.Submission.Account.ID, p.delegate, bounces)
 		p.addFields()
 	}
 	if ifSpam != nil && s.clusterDecision(p.from, up.Summary(), inbound.ReadReport(p.fields)).Spam {
@@ -197,6 +197,7 @@ func (s *Service) receive(ctx context.Context, e Envelope, up *mailbox.Upload, d
 func (s *Service) makePlan(e Envelope) (*plan, error) {
 	p := &plan{from: e.From.String(), listsAddresses: len(e.Recipients) > 1 && s.cfg.Forward.listsAddresses()}
 	if e.Submission != nil {
+		p.delegate = s.delegateOf(e.Submission)
 		p.queueAll = s.queuesAll(e)
 		p.resolve = p.queueAll && s.recordsOwners()
 	}

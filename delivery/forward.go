@@ -46,7 +46,8 @@ type forwarder struct {
 	trust   storage.SenderTrust
 	sender  covey.AccountID // see storage.Forward.SenderAccount
 
-	claimed []string // see claimedDomains
+	claimed  []string      // see claimedDomains
+	redirect storage.Cause // of the redirect that brought the message to a local address, if any
 
 	byAccount map[covey.AccountID][]directory.Forward
 	byShard   map[covey.ShardID][]storage.Addressee // the forwards of aliases
@@ -161,8 +162,13 @@ func (f *forwarder) notify(via covey.Address) Notify {
 }
 
 func (f *forwarder) addAliasForward(shard covey.ShardID, a storage.Addressee) {
-	if !slices.ContainsFunc(f.byShard[shard], func(b storage.Addressee) bool { return b.Address == a.Address }) {
-		f.byShard[shard] = append(f.byShard[shard], a)
+	list := f.byShard[shard]
+	i := slices.IndexFunc(list, func(b storage.Addressee) bool { return b.Address == a.Address })
+	switch {
+	case i < 0:
+		f.byShard[shard] = append(list, a)
+	case list[i].Forward.Cause != a.Forward.Cause: // it does not depend on one user's forwarding
+		list[i].Forward.Cause.Forwarder = 0
 	}
 }
 
@@ -211,6 +217,7 @@ func (f *forwarder) addressee(to directory.Forward, judge covey.AccountID) stora
 	domain, _ := queueDomain(to.To.Domain)
 	return storage.Addressee{Address: to.To.String(), Domain: domain, Notify: f.notify(to.Via), Forward: storage.Forward{
 		Via: to.Via.String(), Account: to.Account, Sender: f.trust, SenderAccount: f.sender, Judge: judge, NoCopy: to.NoCopy, Skip: f.spam,
+		Cause: f.cause(to),
 	}}
 }
 
@@ -247,6 +254,7 @@ func (f *forwarder) complete(cmd *storage.Deliver, aliases []storage.Addressee) 
 	for i := range out.Recipients[own:] {
 		a := &out.Recipients[own+i]
 		a.Forward.NoCopy = a.Forward.NoCopy && !f.wanted[a.Forward.Judge]
+		f.completeCause(&a.Forward)
 		switch {
 		case a.Forward.Member != 0:
 			a.Notify = cmp.Or(f.requested[a.Forward.Member], a.Notify)

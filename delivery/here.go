@@ -47,7 +47,7 @@ func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *stor
 		for _, r := range m.Recipients {
 			bounces = bounces || wantsBounce(r.Notify)
 		}
-		p.fields = s.submitterFields(m.Sender, m.Account, bounces)
+		p.fields = s.submitterFields(m.Sender, m.Account, m.Recipients[0].Forward.Cause.Writer, bounces)
 	}
 	for i, r := range m.Recipients {
 		rcpts[i], unresolved[i] = s.queuedRecipient(ctx, r.Addressee, m.Time)
@@ -151,6 +151,9 @@ func (s *Service) copyToShards(ctx context.Context, from covey.ShardID, m *stora
 	}
 	if err := s.planForwards(p, e, m.ID, summary); err != nil {
 		return err
+	}
+	if p.forwarder != nil {
+		p.forwarder.redirect = m.Recipients[0].Forward.Cause
 	}
 	for parts := p.parts; ; {
 		if err := s.copyBatch(ctx, from, m, parts, io.NewSectionReader(content, 0, summary.Size)); err != nil {

@@ -229,6 +229,7 @@ func (p *plan) addRecipient(out *storage.Outgoing, r Recipient) error {
 		}
 	}
 	a := storage.Addressee{Address: r.Address.String(), Domain: domain, Notify: r.Notify, Original: r.Original}
+	a.Forward.Cause.Writer = p.delegate
 	if p.resolve && r.externalDomain == "" {
 		a.Forward.Resolution = r.resolution()
 	}

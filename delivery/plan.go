@@ -22,6 +22,7 @@ type plan struct {
 	resolve   bool            // and that queue records their accounts
 	external  int             // number of external recipients
 	sender    covey.AccountID // whose hourly limit they count toward
+	delegate  covey.AccountID // who wrote the message in a shared mailbox, or 0
 	looped    map[covey.AccountID]bool
 	origin    origin
 	verdict   *inbound.Verdict // nil if the message was not checked

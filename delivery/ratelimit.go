@@ -122,7 +122,7 @@ func (s *Service) Refund(ctx context.Context, m *storage.OutgoingMessage) {
 			if local, err := s.expand(ctx, to); errors.Is(err, covey.Denied) {
 				external++
 			} else if err == nil {
-				members += listMembers(local)
+				members += listMembers(local) + userForwards(local)
 			}
 		}
 	}

@@ -21,17 +21,25 @@ const submitterField = "X-Covey-Submitter: "
 // noBounces follows the account in the submitterField if no local recipient's NOTIFY asks for a bounce.
 const noBounces = " no-bounces"
 
+// byDelegate and an account end the submitterField if a delegate wrote the message.
+const byDelegate = " by "
+
 // wantsBounce reports whether a NOTIFY value asks for a report of failure (RFC 3461 section 4.1).
 func wantsBounce(n Notify) bool { return n == 0 || n&NotifyFailure != 0 }
 
-// submitterFields returns the submitterField for an account, or nil if no notice can be needed.
-func (s *Service) submitterFields(from string, id covey.AccountID, bounces bool) []byte {
-	if id == 0 || from == "" || s.cfg.RejectSupported == nil || !s.cfg.RejectSupported() {
+// submitterFields returns the submitterField for an account, or nil if nothing can need it. The delegate
+// is 0 unless the account is a shared mailbox.
+func (s *Service) submitterFields(from string, id, delegate covey.AccountID, bounces bool) []byte {
+	needed := from != "" || s.recordsCauses() // the null sender gets no notice
+	if id == 0 || !needed || s.cfg.RejectSupported == nil || !s.cfg.RejectSupported() {
 		return nil
 	}
 	field := submitterField + strconv.FormatUint(uint64(id), 10)
 	if !bounces {
 		field += noBounces
+	}
+	if delegate != 0 {
+		field += byDelegate + strconv.FormatUint(uint64(delegate), 10)
 	}
 	return []byte(field + "\r\n")
 }
@@ -49,7 +57,7 @@ func CutSubmitter(prefix []byte) (rest []byte, id covey.AccountID) {
 	if i < 0 {
 		return prefix, 0
 	}
-	value := strings.TrimSuffix(string(bytes.TrimSpace(prefix[i+2+len(submitterField):])), noBounces)
+	value, _, _ := strings.Cut(string(bytes.TrimSpace(prefix[i+2+len(submitterField):])), " ")
 	n, _ := strconv.ParseUint(value, 10, 64) // 0 after an error
 	return prefix[: i+2 : i+2], covey.AccountID(n)
 }
@@ -88,6 +96,8 @@ func (s *Service) AdmitRejection(ctx context.Context, r *Rejection) error {
 			r.SenderAccount = list[0].ID
 		}
 		return err
+	case dir.SendHold(r.Account).Active(): // if the notice were removed, the message would vanish unreported
+		return errOnHold
 	}
 	if _, err := s.Outside(r.Account, r.Sender, 0); err != nil {
 		return err

@@ -50,6 +50,9 @@ func (d Redirector) Addressee(ctx context.Context, r Redirect) (storage.Addresse
 	}
 	report := inbound.ReadReport(r.Prefix)
 	f := storage.Forward{Via: owner.Address.String(), Account: owner.ID}
+	if feature.WiderHolds.On(d.Directory.Level()) {
+		f.Cause = storage.Cause{Writer: writerOf(r.Prefix), Forwarder: owner.ID}
+	}
 	if report.Decision.SenderVerified {
 		f.Sender = storage.SenderVerified
 		if list, _ := d.Directory.Known(r.Sender); len(list) == 1 && feature.AccountReferences.On(d.Directory.Level()) {
@@ -91,6 +94,9 @@ func (d Redirector) resolution(ctx context.Context, to covey.Address) *storage.R
 func (d Redirector) owner(ctx context.Context, id covey.AccountID) (directory.Account, error) {
 	if !d.Directory.UserForwarding() {
 		return directory.Account{}, covey.Errorf(covey.Denied, "the administrator has turned off forwarding")
+	}
+	if d.Directory.SendHold(id).Active() {
+		return directory.Account{}, errOnHold
 	}
 	c, err := d.Directory.ActiveSender(ctx, id)
 	if err == nil && c.Forwarding().SetBy == directory.SetBySource {

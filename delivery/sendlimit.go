@@ -10,7 +10,7 @@ import (
 )
 
 // A SendLimiter applies the cluster-wide limits on each account's outbound mail. It is not called for
-// forwards or automatic replies.
+// automatic replies, forwards of incoming mail, or forwarding that an administrator has set.
 type SendLimiter interface {
 	// Admit counts the external recipients of a message that is about to be queued. An error defers it.
 	// The due time is Submission.HoldUntil.
@@ -29,7 +29,7 @@ func (s *Service) admit(ctx context.Context, e Envelope, p *plan, size int64) (s
 			return nil, err
 		}
 	}
-	n := p.external + listMembers(e.Recipients...)
+	n := p.external + listMembers(e.Recipients...) + userForwards(e.Recipients...)
 	if e.Submission == nil || n == 0 || s.cfg.Outgoing == nil || s.cfg.Outgoing.Limiter == nil {
 		return func() {}, nil
 	}
@@ -58,6 +58,41 @@ func listMembers(rcpts ...Recipient) (n int) {
 		}
 	}
 	return n
+}
+
+// userForwards returns the number of external addresses to which the recipients' users forward their mail.
+func userForwards(rcpts ...Recipient) (n int) {
+	for i := range rcpts {
+		for _, f := range rcpts[i].forwards {
+			if f.Account != 0 && f.ChosenBy != 0 {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// countTimeout limits the wait for a redirect to be counted, because the scripts of other recipients wait too.
+const countTimeout = 500 * time.Millisecond
+
+// AdmitRedirect counts a redirect that the Redirector allows against the limits of the user who wrote the
+// message, if any. After an error, the message must stay in the account.
+func (s *Service) AdmitRedirect(ctx context.Context, r Redirect) error {
+	writer := writerOf(r.Prefix)
+	if writer == 0 || s.cfg.Outgoing == nil || s.cfg.Outgoing.Limiter == nil {
+		return nil
+	}
+	n := 1
+	if s.cfg.Forward.Directory.Local(r.To.Domain) {
+		to, err := s.expand(ctx, r.To)
+		n = listMembers(to) + userForwards(to)
+		if err != nil || n == 0 {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	return s.cfg.Outgoing.Limiter.Admit(ctx, directory.Account{ID: writer}, n, r.Summary.Size, time.Time{})
 }
 
 // IsOutbound reports whether a user's message has external recipients, directly or through a list.

@@ -53,7 +53,7 @@ func (s *Service) spamRecipient(ctx context.Context, r Recipient, x directory.Ex
 	}
 	for _, f := range r.forwards {
 		if members[f.Account] { // with a copy, which may be the only local one
-			x.External = append(x.External, directory.Forward{To: f.To, Via: f.Via, Account: f.Account})
+			x.External = append(x.External, directory.Forward{To: f.To, Via: f.Via, Account: f.Account, ChosenBy: f.ChosenBy})
 		}
 	}
 	r.Targets, r.forwards, r.fallback = x.Accounts, x.External, false

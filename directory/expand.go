@@ -31,6 +31,9 @@ type Forward struct {
 	Via     covey.Address   // the account or alias that forwards; for a catch-all, the original recipient
 	Account covey.AccountID // 0 for an alias
 	NoCopy  bool            // the account keeps only the mail that is not forwarded
+
+	// ChosenBy is the account whose user set up the forwarding, or 0 if an administrator did.
+	ChosenBy covey.AccountID
 }
 
 // A resolveMode says which destinations a resolver looks for.
@@ -82,7 +85,7 @@ func (s *Service) ExternalForwards(id covey.AccountID) (list []Forward, err erro
 	f, err := s.state.forwarding(*a)
 	for _, to := range f.To {
 		if !s.Local(to.Domain) {
-			list = append(list, Forward{To: to, Via: a.Address, Account: id, NoCopy: !f.KeepCopy})
+			list = append(list, Forward{To: to, Via: a.Address, Account: id, NoCopy: !f.KeepCopy, ChosenBy: f.chosenBy(id)})
 		}
 	}
 	return list, err
@@ -118,12 +121,24 @@ func (r *resolver) account(a Account, depth int) error {
 		}
 		external = true
 		r.reached++
-		r.external = append(r.external, Forward{To: to, Via: a.Address, Account: a.ID, NoCopy: !f.KeepCopy && !r.has(a.ID)})
+		r.external = append(r.external, Forward{To: to, Via: a.Address, Account: a.ID, NoCopy: !f.KeepCopy && !r.has(a.ID), ChosenBy: f.chosenBy(a.ID)})
+	}
+	if depth == 0 { // otherwise the sender may have addressed the same aliases through a list
+		r.attributeAliases(f.chosenBy(a.ID))
 	}
 	if f.KeepCopy || external || r.reached == before {
 		return r.add(a)
 	}
 	return nil
+}
+
+// attributeAliases records that a user's forwarding has led to the external targets of aliases.
+func (r *resolver) attributeAliases(id covey.AccountID) {
+	for i := range r.external {
+		if r.external[i].Account == 0 {
+			r.external[i].ChosenBy = id
+		}
+	}
 }
 
 // addCopy adds an account that gets the message even if it forwards without keeping a copy.

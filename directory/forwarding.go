@@ -28,7 +28,7 @@ type ForwardSource uint8
 
 const (
 	SetByOperator ForwardSource = iota
-	SetByUser                   // ignored while UserForwarding is false
+	SetByUser                   // ignored while UserForwarding is false, or the account is on hold
 	SetBySource                 // from the external source; takes precedence over the others
 )
 
@@ -41,6 +41,14 @@ const (
 
 // noUserForwardingText is the text that is set while users may not forward their own mail.
 const noUserForwardingText = "no-user-forwarding"
+
+// chosenBy returns the value of Forward.ChosenBy for the forwarding of an account.
+func (f Forwarding) chosenBy(id covey.AccountID) covey.AccountID {
+	if f.SetBy != SetByUser {
+		return 0
+	}
+	return id
+}
 
 func (f Forwarding) encode() []byte {
 	if len(f.To) == 0 {
@@ -230,7 +238,7 @@ func (s *State) forwarding(a Account) (Forwarding, error) {
 	}
 	f := c.Forwarding()
 	// An account is often disabled because it was compromised, and the intruder may have set this.
-	if f.SetBy == SetByUser && (forbidden || !c.maySend()) {
+	if f.SetBy == SetByUser && (forbidden || !c.maySend() || c.onHold()) {
 		return Forwarding{}, nil
 	}
 	f.To = nil

@@ -40,6 +40,10 @@ func (s *Service) SendHold(id covey.AccountID) SendHold {
 	return decodeSendHold(s.state.control(id, sendHoldName))
 }
 
+func (c *Credentials) onHold() bool {
+	return decodeSendHold(c.controlValue(sendHoldName), nil).Active()
+}
+
 // UpdateSendHold applies fn to the current state of an account's hold, and stores the result if it
 // differs. After a concurrent change, it calls fn again.
 func (s *Service) UpdateSendHold(ctx context.Context, id covey.AccountID, fn func(*SendHold)) error {

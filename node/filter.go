@@ -29,7 +29,11 @@ func (n *Node) newFilterer() *filter.Sorter {
 			return e.mailboxes.Uploaded(ctx, id, body)
 		},
 		Redirect: func(ctx context.Context, r delivery.Redirect) (storage.Addressee, error) {
-			return delivery.Redirector{Directory: e.directory, Outbound: n.outboundEnabled, Hostnames: n.hostnames}.Addressee(ctx, r)
+			to, err := delivery.Redirector{Directory: e.directory, Outbound: n.outboundEnabled, Hostnames: n.hostnames}.Addressee(ctx, r)
+			if service := n.startedDelivery.Load(); err == nil && service != nil {
+				err = service.AdmitRedirect(ctx, r)
+			}
+			return to, err
 		},
 		AdmitRejection: n.admitRejection, TimeZone: n.timeZone(),
 		RedirectLifetime: outbound.Lifetime, Supported: n.filters, Personal: n.personal, Verdicts: n.verdicts, Logger: n.cfg.Logger,

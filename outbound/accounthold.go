@@ -1,6 +1,7 @@
 package outbound
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -12,9 +13,9 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Author returns the account whose hold applies to a recipient of a message, or 0. A hold covers what
-// the user has written to external addresses, directly or through a list, and scheduled mail. It does
-// not cover forwards, or local mail that waits only so that it can be undone.
+// Author returns the account that sent a message to a recipient, if its hold applies, and otherwise 0. That
+// is so for external addresses, directly or through a list, and for scheduled mail, but not for local mail
+// that waits only so that it can be undone. Holders adds delegates and forwards.
 func Author(m *storage.OutgoingMessage, r *storage.OutgoingRecipient, isLocal func(domain string) bool) covey.AccountID {
 	local := staysLocal(*r) || isLocal(r.Domain)
 	switch f := &r.Forward; {
@@ -26,12 +27,34 @@ func Author(m *storage.OutgoingMessage, r *storage.OutgoingRecipient, isLocal fu
 	return 0
 }
 
-// accountHold returns the state of the hold that applies to a recipient.
-func (c *Config) accountHold(m *storage.OutgoingMessage, r *storage.OutgoingRecipient) directory.SendHold {
-	if id := Author(m, r, c.Local); id != 0 && c.SendHold != nil {
-		return c.SendHold(id)
+// Holders returns the accounts whose holds apply to a recipient of a message: its Author, the person who
+// wrote it, and the user who set up the forward or redirect. An account may appear more than once.
+func Holders(m *storage.OutgoingMessage, r *storage.OutgoingRecipient, isLocal func(domain string) bool) []covey.AccountID {
+	author := Author(m, r, isLocal)
+	cause := r.Forward.Cause
+	ids := []covey.AccountID{author, cause.Forwarder}
+	external := !staysLocal(*r) && !isLocal(r.Domain)
+	if external || author != 0 {
+		ids = append(ids, cause.Writer)
 	}
-	return directory.SendHold{}
+	return slices.DeleteFunc(ids, func(id covey.AccountID) bool { return id == 0 })
+}
+
+// accountHold returns an active hold that applies to a recipient, or else the one that ended last.
+func (c *Config) accountHold(m *storage.OutgoingMessage, r *storage.OutgoingRecipient) (last directory.SendHold) {
+	if c.SendHold == nil {
+		return last
+	}
+	for _, id := range Holders(m, r, c.Local) {
+		h := c.SendHold(id)
+		if h.Active() {
+			return h
+		}
+		if h.Released.After(last.Released) {
+			last = h
+		}
+	}
+	return last
 }
 
 // splitHeld separates the recipients whose author is on hold from the others.
@@ -65,11 +88,14 @@ func (d *dispatcher) holdAccounts(t *leaderTerm, due []storage.OutgoingMessage) 
 func (d *dispatcher) holdMessage(t *leaderTerm, m *storage.OutgoingMessage) error {
 	cmd := storage.ChangeOutgoing{Selection: selection(m), Change: storage.Hold, Time: d.cfg.Now(), Reason: fixedtext.AccountHeld}
 	_, err := d.propose(t, cmd)
+	released := *m
+	_, released.Recipients = d.cfg.splitHeld(m)
 	switch {
 	case err != nil:
-	case d.cfg.accountHold(m, &m.Recipients[0]).Active():
+	case len(released.Recipients) == 0:
 		d.cfg.Logger.Info("held", "delivery", m.ID.String(), "from", m.Sender, "rcpts", len(m.Recipients), "reason", fixedtext.AccountHeld)
 	default: // a release that has begun meanwhile may already have passed this message
+		cmd.Selection = selection(&released)
 		cmd.Change, cmd.Reason = storage.Release, fixedtext.AccountReleased
 		_, err = d.propose(t, cmd)
 	}
@@ -82,7 +108,11 @@ func (d *dispatcher) holdMessage(t *leaderTerm, m *storage.OutgoingMessage) erro
 // countResult reports the final result for an external recipient. Mail with the null sender includes
 // automatic replies, and mail from before a release has already been reviewed, so neither counts.
 func (c *Config) countResult(m *storage.OutgoingMessage, r *storage.OutgoingRecipient, end storage.AttemptEnd) {
-	id := Author(m, r, c.Local)
+	cause := r.Forward.Cause
+	id := cmp.Or(cause.Writer, Author(m, r, c.Local))
+	if cause.Forwarder != 0 && cause.Forwarder != id { // a colleague's broken forward says nothing about the writer
+		return
+	}
 	if c.Results == nil || id == 0 || m.Sender == "" || staysLocal(*r) || c.Local(r.Domain) || m.Time.Before(c.accountHold(m, r).Released) {
 		return
 	}

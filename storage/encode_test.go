@@ -177,6 +177,14 @@ func samplesV12(id covey.DeliveryID) map[string]Command {
 			}}}},
 			Body: Body{Inline: []byte("body"), Size: 4},
 		},
+		"deliver-causes": Deliver{
+			ID: id, Time: noon, Sender: "b@example.org", Recipients: []Recipient{{5, "INBOX", nil}},
+			Outgoing: &Outgoing{Recipients: []Addressee{
+				{Address: "x@example.net", Domain: "example.net", Forward: Forward{Cause: Cause{Writer: 6}}},
+				{Address: "y@example.net", Domain: "example.net", Forward: Forward{Via: "a@example.org", Cause: Cause{Forwarder: 5, Kept: true}}},
+			}},
+			Body: Body{Inline: []byte("body"), Size: 4},
+		},
 		"enqueue-originals": Enqueue{
 			ID: id, Time: noon, Sender: "b@example.net", Fields: []byte("X: y\r\n"),
 			Rest: []Rest{{Shard: 2, Account: 5, Mailbox: "INBOX", Address: "a@example.org", Original: "a+b@example.org"}, {Shard: 2, Account: 6}},

@@ -8,7 +8,7 @@ import (
 )
 
 // A Forward describes a recipient in the outbound queue whom the sender did not address: the target
-// of an alias or of an account's forwarding. For an ordinary recipient, only Resolution can be set.
+// of an alias or of an account's forwarding. For an ordinary recipient, only Resolution and Cause can be set.
 type Forward struct {
 	Via     string          // the local address that forwards the message
 	Account covey.AccountID // the account that forwards it, or 0 for an alias
@@ -34,6 +34,23 @@ type Forward struct {
 
 	// Resolution is set if the recipient's address is local, from directory.LevelOwners on.
 	Resolution *Resolution `json:",omitempty"`
+
+	Cause Cause `json:",omitzero"`
+}
+
+// A Cause names the users who caused a recipient to be queued, so that their holds can cover it. It is
+// set from directory.LevelOffice on.
+type Cause struct {
+	// Writer is the person who logged in and submitted the message. For an ordinary recipient, it is set
+	// only if that is a delegate.
+	Writer covey.AccountID `json:",omitempty"`
+
+	// Forwarder is the account whose user set up the forwarding or redirect.
+	Forwarder covey.AccountID `json:",omitempty"`
+
+	// Kept means that the Forwarder has a copy. For a target of its own forwarding setting, Forward.Judge
+	// and Forward.NoCopy say so instead.
+	Kept bool `json:",omitempty"`
 }
 
 // OverLimitReply is the reply recorded for a forward that waits for the hourly limit. The value is
@@ -59,8 +76,8 @@ const (
 	SenderLoggedIn                      // a user of this cluster
 )
 
-// IsZero reports whether the recipient is an ordinary one without a Resolution.
-func (f Forward) IsZero() bool { return f.Via == "" && f.Resolution == nil }
+// IsZero reports whether the recipient is an ordinary one without a Resolution or Cause.
+func (f Forward) IsZero() bool { return f.Via == "" && f.Resolution == nil && f.Cause == Cause{} }
 
 // Forwarded reports whether the recipient is one whom the sender did not address.
 func (a *Addressee) Forwarded() bool { return a.Forward.Via != "" }
@@ -143,8 +160,18 @@ func (o *Outgoing) resendKeys() []string {
 // level 17 on.
 const notifyForward = 0x80
 
+// causeMarker takes the place of an encoded Notify value, which it cannot be, if a Cause precedes that
+// value. It is used from cluster level 27 on.
+const causeMarker = 0x7f
+
 func appendNotify(b []byte, a *Addressee) []byte {
 	f := &a.Forward
+	if f.Cause != (Cause{}) {
+		b = append(b, causeMarker)
+		b = wire.AppendUint(b, uint64(f.Cause.Writer))
+		b = wire.AppendUint(b, uint64(f.Cause.Forwarder))
+		b = wire.AppendBool(b, f.Cause.Kept)
+	}
 	if f.Via == "" {
 		return append(b, byte(a.Notify))
 	}
@@ -156,12 +183,20 @@ func appendNotify(b []byte, a *Addressee) []byte {
 // notify decodes the output of appendNotify.
 func (r decoder) notify() (Notify, Forward) {
 	n := r.Byte()
+	var cause Cause
+	if n == causeMarker {
+		cause = Cause{Writer: r.account(), Forwarder: r.account(), Kept: r.Bool()}
+		if cause == (Cause{}) {
+			r.Fail("empty cause of a recipient")
+		}
+		n = r.Byte()
+	}
 	if n&notifyForward == 0 {
-		return Notify(n), Forward{}
+		return Notify(n), Forward{Cause: cause}
 	}
 	f := Forward{
 		Via: r.String(), Account: r.account(), Sender: SenderTrust(r.Byte()), Member: r.account(), Fields: r.String(),
-		Judge: r.account(), NoCopy: r.Bool(), Skip: r.Bool(),
+		Judge: r.account(), NoCopy: r.Bool(), Skip: r.Bool(), Cause: cause,
 	}
 	if f.Via == "" {
 		r.Fail("forward without an address")

@@ -89,7 +89,7 @@ func (s *Session) ScheduledBy(ctx context.Context, id string) (address string, m
 	} else if err != nil {
 		return by.Address, false, err
 	}
-	if s.cfg.Directory.SendHold(by.ID).Active() { // the queue knows only the shared mailbox, so it cannot hold the message
+	if s.cfg.Directory.SendHold(by.ID).Active() { // the queue cannot hold a message from before feature.WiderHolds
 		return by.Address, false, nil
 	}
 	maySend, err = s.cfg.Directory.MaySendAs(ctx, by.ID, s.user.Account.Address)

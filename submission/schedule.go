@@ -155,7 +155,7 @@ func (s *Session) dequeue(ctx context.Context, number uint64, id string) (covey.
 }
 
 // charged returns a queued message with the account whose sending limits it counts against. In a shared
-// mailbox that is the delegate, whom the queue does not record.
+// mailbox that is the delegate.
 func (s *Session) charged(m storage.OutgoingMessage) *storage.OutgoingMessage {
 	m.Account = s.user.Account.Actor().ID
 	return &m

@@ -55,6 +55,9 @@ func (v securityHandler) showForwarding() error {
 			page.Problem = "Your mail is not forwarded to " + t.Address.String() + ", because that account has been removed."
 		}
 	}
+	if len(f.To) > 0 && f.SetBy == directory.SetByUser && dir.SendHold(c.ID).Active() {
+		page.Problem = "Your mail is not forwarded while your outbound mail is on hold. It stays in your mailbox."
+	}
 	return v.renderWithConfirmation(http.StatusOK, "settings-forwarding", page)
 }
 

@@ -43,6 +43,11 @@ func (m *merge) translate(ctx context.Context, out *storage.Outgoing) (err error
 			}
 			f.Resolution = &resolution
 		}
+		for _, id := range []*covey.AccountID{&f.Cause.Writer, &f.Cause.Forwarder} {
+			if !lookup(id) {
+				*id = 0
+			}
+		}
 		if lookup(&f.Account) && lookup(&f.SenderAccount) && lookup(&f.Member) {
 			kept = append(kept, r)
 		}

@@ -135,9 +135,12 @@ func (h *heldAccounts) add(page *directory.Dump) {
 	}
 }
 
-// wrote reports whether one of the accounts wrote a message, as opposed to forwarding it.
-func (h heldAccounts) wrote(m *backup.Outgoing) bool {
+// covers reports whether the user of one of the accounts wrote a message or had it forwarded.
+func (h heldAccounts) covers(m *backup.Outgoing) bool {
 	return slices.ContainsFunc(m.Recipients, func(r storage.OutgoingRecipient) bool {
+		if c := r.Forward.Cause; slices.Contains(h, c.Writer) || slices.Contains(h, c.Forwarder) {
+			return true
+		}
 		if f := &r.Forward; r.Forwarded() {
 			return f.Account == 0 && f.Sender == storage.SenderLoggedIn && slices.Contains(h, f.SenderAccount)
 		}
@@ -148,7 +151,7 @@ func (h heldAccounts) wrote(m *backup.Outgoing) bool {
 // holdOf returns why a message that is restored into a running cluster is held. The operator may since have
 // removed the mail of an account on hold as a thief's, so it must not be released with the rest.
 func (h heldAccounts) holdOf(m *backup.Outgoing, byAuthor, held []uint32) restorehold.Kind {
-	if len(byAuthor) > 0 || h.wrote(m) {
+	if len(byAuthor) > 0 || h.covers(m) {
 		return restorehold.ByOperator
 	}
 	return holdOf(m, held)

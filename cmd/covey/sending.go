@@ -16,7 +16,7 @@ type sendingCmd struct {
 	Show      sendingShowCmd      `cmd:"" help:"Show the sending limits in effect for an account or a domain, and an account's usage and hold."`
 	Hold      sendingHoldCmd      `cmd:"" help:"Hold an account's outbound and scheduled mail."`
 	Release   sendingReleaseCmd   `cmd:"" help:"End an account's hold and send its held mail."`
-	Remove    sendingRemoveCmd    `cmd:"" help:"Delete an account's held mail without bounces, and end its hold."`
+	Remove    sendingRemoveCmd    `cmd:"" help:"Delete an account's held mail without bounces, and end its hold. Other people's mail that it was forwarding returns to its Inbox."`
 	Limits    sendingLimitsCmd    `cmd:"" help:"List the accounts and domains that have their own sending limits."`
 	SetLimits sendingSetLimitsCmd `cmd:"" help:"Set the sending limits of an account, or of each account in a domain."`
 }

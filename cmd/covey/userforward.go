@@ -41,7 +41,7 @@ func forwardText(f *admin.Forwarding) string {
 	}
 	text += " (set by the " + f.SetBy + ")"
 	if f.Suspended {
-		text += "; suspended, because the account is disabled or users may not forward"
+		text += "; suspended, because the account is disabled or on hold, or users may not forward"
 	}
 	return text
 }

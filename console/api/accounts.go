@@ -57,7 +57,7 @@ type forwarding struct {
 	To        []string `json:"to"`
 	KeepCopy  bool     `json:"keep_copy"`
 	Missing   []string `json:"missing,omitempty" doc:"Addresses that receive no mail because their account or alias is gone."`
-	Suspended bool     `json:"suspended" doc:"The user set it up, but the account is disabled or users may no longer forward."`
+	Suspended bool     `json:"suspended" doc:"The user set it up, but the account is disabled or on hold, or users may no longer forward."`
 }
 
 var sources = map[string]string{"": "local", "outside": "external", "withdrawn": "withdrawn"}

@@ -59,10 +59,20 @@ func (x *run) carryOut(a *rules.Actions) error {
 	}
 	if len(out.Copies) == 0 {
 		x.releaseForwards()
+	} else {
+		markKept(out.Redirects)
 	}
 	x.filed.Actions = out
 	x.m.added += filedSize(&x.filed)
 	return nil
+}
+
+// markKept records that the account has a copy of the message that it redirects.
+func markKept(redirects []storage.Addressee) {
+	for i := range redirects {
+		cause := &redirects[i].Forward.Cause
+		cause.Kept = cause.Forwarder != 0 // there is no cause until all nodes support it
+	}
 }
 
 // releaseForwards records that the account keeps no copy for the forwards that count on one. If such
@@ -72,6 +82,9 @@ func (x *run) releaseForwards() {
 	for i := range list {
 		if f := &list[i].Forward; f.Judge == x.rcpt.Account && !f.NoCopy {
 			f.Judge = 0
+		}
+		if cause := &list[i].Forward.Cause; cause.Forwarder == x.rcpt.Account {
+			cause.Kept = false
 		}
 	}
 }

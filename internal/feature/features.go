@@ -96,6 +96,7 @@ var (
 	TraceSubjects       = Feature{level: LevelPeople, name: "subjects in traces"}
 
 	FiltersPerAddress = Feature{level: LevelOffice, name: "filters that run for each address of an account"}
+	WiderHolds        = Feature{level: LevelOffice, name: "holds on queued forwards and on the mail of delegates"}
 
 	Lineage        = Feature{level: LevelLineage, name: "the comparison of node histories"}
 	PooledSessions = Feature{level: LevelPooledSessions, name: "pooled connections for relayed sessions"}

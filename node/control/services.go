@@ -253,6 +253,7 @@ func (s *Server) addMailServices(cfg Config) {
 		Shards:         cfg.Shards,
 		Mailboxes:      cfg.Mailboxes,
 		Queue:          cfg.Queue,
+		Delivery:       cfg.Delivery,
 		Scheduled:      s.scheduled,
 		Peers:          s.peers,
 		Undelete:       s.undelete,

@@ -89,7 +89,7 @@ func (f *forwarding) try(service, from, to, text string) error {
 		user, sender, _ := strings.Cut(from, " as ")
 		commands = append(commands, "AUTH PLAIN "+base64.StdEncoding.EncodeToString([]byte("\x00"+user+"\x00secret")))
 		if sender != "" {
-			from = sender
+			from = strings.Trim(sender, "<>")
 		}
 	}
 	to, params, _ := strings.Cut(to, " ")

@@ -40,6 +40,7 @@ func testOwners(t *testing.T, open Opener) {
 	c := d.outgoing("text", "staff@example.org")
 	want := &c.Outgoing.Recipients[0]
 	want.Forward = storage.Forward{Via: "a@example.org", Sender: storage.SenderLoggedIn, SenderAccount: 7}
+	want.Forward.Cause = storage.Cause{Writer: 8, Forwarder: 9, Kept: true}
 	want.Forward.Resolution = &storage.Resolution{Accounts: []covey.AccountID{1, 2}, External: []storage.AliasTarget{{Address: "x@far.example", Via: "staff@example.org"}}}
 	d.must(c)
 	list, err := d.state.OutgoingAfter(0, 1)

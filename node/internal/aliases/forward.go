@@ -55,11 +55,12 @@ func (s *Service) DescribeForwarding(c *directory.Credentials) (*admin.Forwardin
 		directory.SetByUser:     "user",
 		directory.SetBySource:   "database",
 	}
+	restricted := c.Disabled || c.Blocked() || s.cfg.Directory.SendHold(c.ID).Active()
 	desc := &admin.Forwarding{
 		To:        &to,
 		KeepCopy:  &f.KeepCopy,
 		SetBy:     sources[f.SetBy],
-		Suspended: f.SetBy == directory.SetByUser && (c.Disabled || c.Blocked() || !s.cfg.Directory.UserForwarding()),
+		Suspended: f.SetBy == directory.SetByUser && (restricted || !s.cfg.Directory.UserForwarding()),
 	}
 	desc.SetMissingTargets(missingTargets(targets))
 	return desc, nil

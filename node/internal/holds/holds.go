@@ -84,6 +84,7 @@ func (s *Service) ReleaseAccount(ctx context.Context, name string) (admin.HeldMa
 }
 
 // RemoveHeldMail deletes the mail that an account's hold covers, without bounces, and ends the hold.
+// Other people's mail that the account was forwarding returns to its Inbox.
 // After an error, it can be called again.
 func (s *Service) RemoveHeldMail(ctx context.Context, name string) (admin.HeldMail, error) {
 	return s.endHold(ctx, name, admin.DropOutgoing)

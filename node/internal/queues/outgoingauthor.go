@@ -38,25 +38,33 @@ func (s *Service) dropByAuthor(r *admin.OutgoingRequest, list []storage.Outgoing
 }
 
 // selectsByAuthor reports whether a request selects a recipient, as far as accounts and their holds are
-// concerned. Nothing is released while its author is on hold. What the hold of a removed account has left
+// concerned. Nothing is released while any hold covers it. What the hold of a removed account has left
 // behind is released only by a request that names it.
 func (s *Service) selectsByAuthor(r *admin.OutgoingRequest, m *storage.OutgoingMessage, rcpt *storage.OutgoingRecipient, former []directory.FormerHold) bool {
 	if r.Author == 0 && r.Change != admin.ReleaseOutgoing {
 		return true
 	}
-	author := outbound.Author(m, rcpt, s.cfg.Directory.Local)
+	holders := outbound.Holders(m, rcpt, s.cfg.Directory.Local)
 	marked := rcpt.Held && rcpt.Reply == fixedtext.AccountHeld
 	switch {
-	case r.Author != 0 && author != r.Author, r.OnlyAuthorHeld && !marked:
+	case r.Author != 0 && !slices.Contains(holders, r.Author), r.OnlyAuthorHeld && !marked:
 		return false
+	case r.Change == admin.WithdrawOutgoing: // it affects the whole message, which may be a colleague's
+		return rcpt.Forward.Cause.Forwarder == 0
 	case r.Change != admin.ReleaseOutgoing:
 		return true
 	}
 	named := r.Author != 0 || len(r.Deliveries) > 0 || r.From != "" || r.To != ""
-	leftBehind := marked || slices.ContainsFunc(former, func(h directory.FormerHold) bool { // what was already held has no mark
-		return h.Account == author && (h.HandedOver.IsZero() || m.Time.Before(h.HandedOver))
-	})
-	return (named || !leftBehind) && !s.cfg.Directory.SendHold(author).Active()
+	leftBehind := marked
+	for _, h := range former { // what was already held has no mark
+		covers := slices.Contains(holders, h.Account) && (h.HandedOver.IsZero() || m.Time.Before(h.HandedOver))
+		if covers && r.Author != 0 && r.Author != h.Account {
+			return false
+		}
+		leftBehind = leftBehind || covers
+	}
+	onHold := func(id covey.AccountID) bool { return s.cfg.Directory.SendHold(id).Active() }
+	return (named || !leftBehind) && !slices.ContainsFunc(holders, onHold)
 }
 
 // changeReason returns the reply that a hold or release records, so that an account's hold can be told
@@ -76,15 +84,17 @@ func changeReason(r *admin.OutgoingRequest, m *storage.OutgoingMessage) string {
 // explainAuthorHold updates the description of a queued message for its author's current or last hold.
 func (s *Service) explainAuthorHold(desc *admin.Outgoing, m *storage.OutgoingMessage) {
 	for i := range desc.Recipients {
-		h := s.cfg.Directory.SendHold(outbound.Author(m, &m.Recipients[i], s.cfg.Directory.Local))
 		r := &desc.Recipients[i]
-		if h.Active() && r.State == "waiting" {
-			r.State = "held"
-			r.Next = nil
-			r.Reply = fixedtext.AccountHeld
-		}
-		if expires := outbound.Expiry(m, h.Released); expires.After(desc.Expires) {
-			desc.Expires = expires
+		for _, id := range outbound.Holders(m, &m.Recipients[i], s.cfg.Directory.Local) {
+			h := s.cfg.Directory.SendHold(id)
+			if h.Active() && r.State == "waiting" {
+				r.State = "held"
+				r.Next = nil
+				r.Reply = fixedtext.AccountHeld
+			}
+			if expires := outbound.Expiry(m, h.Released); expires.After(desc.Expires) {
+				desc.Expires = expires
+			}
 		}
 	}
 }

@@ -3,6 +3,7 @@ package queues
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -96,6 +97,12 @@ func (s *Service) changeOne(ctx context.Context, r *admin.OutgoingRequest, m *st
 	}
 	if r.Change == admin.WithdrawOutgoing {
 		return s.withdraw(ctx, r.Shard, m)
+	}
+	if r.Change == admin.DropOutgoing && r.Author != 0 {
+		if err := s.cfg.Delivery.ReturnForwarded(ctx, r.Shard, m, r.Author); err != nil {
+			m.Recipients = nil
+			return fmt.Errorf("return message %s to the mailbox that forwarded it: %w", m.ID, err)
+		}
 	}
 	cmd := storage.ChangeOutgoing{
 		Selection: storage.Selection{Message: m.Number},

@@ -30,6 +30,7 @@ type Config struct {
 	Shards    *route.Shards
 	Mailboxes *mailbox.Service
 	Queue     *delivery.Queue
+	Delivery  *delivery.Service
 
 	Scheduled scheduled.Guard
 	Peers     *peers.Client

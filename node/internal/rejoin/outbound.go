@@ -126,6 +126,13 @@ func (s *shardMerge) pendingPart(ctx context.Context, o *storage.OutgoingMessage
 		if r.Held && restorehold.KindOf(o.Hash) != restorehold.ForReview {
 			hold = restorehold.ByOperator
 		}
+		for _, id := range []covey.AccountID{r.Forward.Cause.Writer, r.Forward.Cause.Forwarder} {
+			if user, err := s.ownerOf(ctx, id); err != nil {
+				return nil, hold, err
+			} else if user.Held {
+				hold = restorehold.ByOperator
+			}
+		}
 		if keep, err := s.translate(ctx, &r.Forward, covey.BodyID(o.Number)); err != nil {
 			return nil, hold, err
 		} else if keep {
@@ -138,10 +145,12 @@ func (s *shardMerge) pendingPart(ctx context.Context, o *storage.OutgoingMessage
 // translate removes the account IDs from a recipient that the cluster may have given to other people.
 // It reports whether the recipient can still be queued.
 func (s *shardMerge) translate(ctx context.Context, f *storage.Forward, body covey.BodyID) (keep bool, err error) {
-	if sender, err := s.ownerOf(ctx, f.SenderAccount); err != nil {
-		return false, err
-	} else if sender.ID == 0 {
-		f.SenderAccount = 0
+	for _, id := range []*covey.AccountID{&f.SenderAccount, &f.Cause.Writer, &f.Cause.Forwarder} {
+		if user, err := s.ownerOf(ctx, *id); err != nil {
+			return false, err
+		} else if user.ID == 0 {
+			*id = 0
+		}
 	}
 	unowned := func(id covey.AccountID) bool {
 		if id == 0 || err != nil {

@@ -146,7 +146,7 @@ func (s *Service) Admit(ctx context.Context, from directory.Account, recipients 
 		}
 	}
 	switch {
-	case r.Held && (r.Defer || actor != from.ID): // the queue knows only the shared mailbox, so it could not hold this
+	case r.Held && (r.Defer || actor != from.ID): // colleagues would take a held message in the shared mailbox for sent
 		return errHeld
 	case r.Defer:
 		return errCannotHold

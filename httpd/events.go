@@ -128,6 +128,9 @@ func (s *Server) streamEvents(r *http.Request, sub subscriber, out *stream) (end
 	for {
 		err := s.subscribe(ctx, sub, func(e event) error {
 			delay = retryDelay
+			if e == eventChanged { // the leader has just verified the session
+				trustClient(r, sub.account)
+			}
 			if sub.mailbox == 0 {
 				out.unread.sessionValid()
 			}

@@ -33,6 +33,10 @@ const (
 	remoteHeader     = "Covey-Remote" // the client's IP address
 	tlsHeader        = "Covey-Tls"    // present if the client used TLS
 	notHandledHeader = "Covey-None"   // in a response: the request was not handled and can be retried
+
+	// In a response, verifiedHeader means that the session is valid. A request must ask for it with
+	// the same header, because an older node would pass it on to the client.
+	verifiedHeader = "Covey-Verified"
 )
 
 // forwardedHeaders lists the request headers that are passed to the leader node.
@@ -178,6 +182,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, c Client, to co
 		}
 	}
 	out.Header.Set(remoteHeader, c.Remote.String())
+	out.Header.Set(verifiedHeader, "1")
 	if c.TLS {
 		out.Header.Set(tlsHeader, "1")
 	}
@@ -189,6 +194,10 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, c Client, to co
 	if resp.Header.Get(notHandledHeader) != "" {
 		return errNotLeader
 	}
+	if t, ok := tokenOf(r); ok && resp.Header.Get(verifiedHeader) != "" {
+		trustClient(r, t.account)
+	}
+	resp.Header.Del(verifiedHeader)
 	resp.Header.Del("Connection")
 	for name, v := range resp.Header {
 		w.Header()[name] = v

@@ -125,6 +125,7 @@ func New(cfg Config) (*Server, error) {
 	s.unread = unreadHub{s: s, counters: make(map[covey.AccountID]*unreadCounter)}
 	s.peerTransport, s.checkTransport = s.newPeerTransport(), s.newPeerTransport()
 	s.publicServer = s.newHTTPServer(s.Handler())
+	s.publicServer.ConnState = trackIdle
 	s.peerServer = s.newHTTPServer(http.HandlerFunc(s.serveForwarded))
 	s.Register(Route{Pattern: "GET /events", Handler: s.serveEvents, Shared: true})
 	return s, nil

@@ -11,7 +11,6 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -34,6 +33,7 @@ func (c *Claim) Verify(ctx context.Context, w http.ResponseWriter) (Session, err
 		if err := c.session.verifyShared(ctx, w, c.request, mailbox); err != nil {
 			return Session{}, err
 		}
+		c.reportVerified(w)
 		return c.session, nil
 	}
 	renewed, err := c.session.check(ctx)
@@ -43,6 +43,7 @@ func (c *Claim) Verify(ctx context.Context, w http.ResponseWriter) (Session, err
 	if renewed {
 		http.SetCookie(w, c.session.token.cookie(c.session.Client, SessionTTL))
 	}
+	c.reportVerified(w)
 	return c.session, nil
 }
 
@@ -74,9 +75,7 @@ func HasSessionCookie(r *http.Request) bool {
 // LogIn starts a session for an account and sets its cookie. The caller must already have
 // authenticated the user. If the client has an earlier session for that account, LogIn ends it.
 func (s *Server) LogIn(ctx context.Context, w http.ResponseWriter, r *http.Request, a directory.Account) error {
-	if conn, _ := r.Context().Value(connKey{}).(*serve.Conn); conn != nil {
-		conn.Trust()
-	}
+	trustClient(r, a.ID)
 	if old, ok := tokenOf(r); ok && old.account == a.ID {
 		defer func() { _ = s.endSession(ctx, old, a.Shard) }() // on error, the old session expires eventually
 	}

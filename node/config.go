@@ -114,7 +114,8 @@ type ListenConfig struct {
 
 	// Networks (CIDR) of load balancers that use the PROXY protocol, version 1 or 2. They must send
 	// the header on every TCP listener for SMTP, LMTP, IMAP, POP3, ManageSieve and HTTP, and may send
-	// it on the metrics listener. It is never read from other hosts.
+	// it on the metrics listener. It is never read from other hosts. A host that is also in
+	// [limits] http_proxies may leave it out on HTTP listeners.
 	ProxyProtocol []string `toml:"proxy_protocol"`
 
 	// Octal file mode, such as "0666", of all Unix sockets except the admin socket. If empty, the
@@ -151,8 +152,8 @@ type LimitsConfig struct {
 	Recipients      int      `toml:"recipients"`        // Maximum number of recipients per SMTP transaction.
 	Quota           int64    `toml:"quota"`             // Default quota for new accounts; 0 for no limit. Cluster-wide: see [cluster].
 	Connections     int      `toml:"connections"`       // Maximum connections per listener. Reduced if the open file limit or memory is too low.
-	PerAddress      int      `toml:"per_address"`       // Maximum connections per listener from one remote address.
-	SessionsPerUser int      `toml:"sessions_per_user"` // Maximum IMAP sessions per account. ManageSieve has a separate limit of the same size.
+	PerAddress      int      `toml:"per_address"`       // Maximum connections per listener from one remote address that have not logged in.
+	SessionsPerUser int      `toml:"sessions_per_user"` // Maximum IMAP sessions per account. Every other protocol with a login has a separate limit of the same size.
 	LMTPPeers       []string `toml:"lmtp_peers"`        // Networks (CIDR) allowed to use the lmtp, socketmap and auth listeners, in addition to loopback.
 	HTTPProxies     []string `toml:"http_proxies"`      // Networks (CIDR) of reverse proxies that are trusted to report the client's address to webmail.
 	ClearTextLogin  string   `toml:"clear_text_login"`  // Where logins without TLS are allowed: "loopback" or "never".

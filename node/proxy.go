@@ -20,8 +20,12 @@ func (n *Node) proxied(service string, l net.Listener) net.Listener {
 	}
 	const maxPending = 1024
 	from, _ := n.cfg.Listen.proxies() // validated at startup
+	var httpProxies []netip.Prefix
+	if service == "http" || service == "https" || service == "console" {
+		httpProxies = n.servers.proxies
+	}
 	return serve.Proxied(l, serve.ProxyConfig{
 		Name: service, From: from, Pending: min(n.servers.maxConns, maxPending), Logger: n.cfg.Logger, Metrics: n.conns,
-		Optional: service == "metrics",
+		Optional: service == "metrics", HTTPProxies: httpProxies,
 	})
 }

@@ -200,7 +200,7 @@ func (n *Node) newServers() (err error) {
 	}
 	n.servers.smtp, err = smtpd.New(smtpd.Config{
 		Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), MaxMessageBytes: lim.MessageSize, MaxRecipients: lim.Recipients,
-		Local: n.engine.directory.Local, Strangers: localSenderPolicies[lim.LocalSenders],
+		Local: n.engine.directory.Local, Strangers: localSenderPolicies[lim.LocalSenders], PerUser: lim.SessionsPerUser,
 		ClearText: clearText, TrustedLMTP: trusted, LMTPClients: n.certs.lmtpClients(), Listeners: listeners, ServeMetrics: conns, Logger: n.servers.log, Metrics: sm,
 	}, smtpd.Services{Delivery: n.delivery, Directory: n.engine.directory, Logon: n.logon, Register: n.logon, Admit: n.engine.mailboxes.Admit, Inbound: checker})
 	if err != nil {
@@ -219,7 +219,7 @@ func (n *Node) newServers() (err error) {
 	}
 	n.servers.pop3, err = pop3d.New(pop3d.Config{
 		Hostname: n.cfg.Node.Hostname, Logon: n.logon, Mail: n.engine.mailboxes, Homes: n.links.Homes(), Register: n.logon, TLS: n.certs.config(), ClearText: clearText, Logger: n.cfg.Logger, Metrics: pm,
-		Memory: n.memory.requests,
+		Memory: n.memory.requests, PerUser: lim.SessionsPerUser,
 	})
 	if err != nil {
 		return err
@@ -304,7 +304,7 @@ func (n *Node) serveMail(name string, l net.Listener) {
 func (n *Node) wrap(name string, l net.Listener) net.Listener {
 	cfg := serve.Config{
 		Name: name, Conns: n.servers.maxConns, PerAddr: n.cfg.Limits.PerAddress, Logger: n.cfg.Logger, Metrics: n.conns,
-		IdleKeepAlive: time.Duration(n.cfg.Limits.IMAPKeepAlive),
+		IdleKeepAlive: time.Duration(n.cfg.Limits.IMAPKeepAlive), Queue: true, PerUser: n.cfg.Limits.SessionsPerUser,
 	}
 	if strings.HasPrefix(name, "imap") || strings.HasPrefix(name, "pop3") {
 		cfg.Conns = n.cfg.Limits.Connections // may use the whole pool

@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/serve"
 )
 
 // authorization handles the commands of the AUTHORIZATION state.
@@ -218,6 +219,13 @@ func (s *session) openLocalMaildrop(ctx context.Context, acct directory.Account)
 	s.drop, err = openMaildrop(ctx, mail)
 	if err != nil {
 		return err
+	}
+	limit := s.srv.cfg.PerUser
+	s.drop.releaseSession = s.srv.perUser.Acquire(serve.SessionKey{Mailbox: acct.ID, Person: acct.Actor().ID}, limit)
+	if s.drop.releaseSession == nil {
+		s.closeMaildrop()
+		s.srv.limitLog.Exceeded(s.srv.cfg.Logger, "[limits] sessions_per_user", int64(limit), "account_id", acct.ID)
+		return covey.Errorf(covey.InUse, "account has %d sessions", limit)
 	}
 	if err := s.srv.growths.measure(ctx, acct.ID, s.drop); err != nil {
 		s.closeMaildrop()

@@ -19,6 +19,8 @@ type maildrop struct {
 	marks   []uint64 // bit n-1 is set if message n is marked; allocated by the first DELE
 	marked  uint32
 
+	releaseSession func() // nil until the session counts toward Config.PerUser
+
 	keptUIDLs uint32 // the messages up to this number may have a UIDL other than the default
 
 	next       uint32            // the number after the last requested message
@@ -57,6 +59,9 @@ func openMaildrop(ctx context.Context, a *mailbox.Account) (*maildrop, error) {
 }
 
 func (d *maildrop) close() {
+	if d.releaseSession != nil {
+		d.releaseSession()
+	}
 	d.view.Close()
 	d.release()
 }

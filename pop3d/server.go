@@ -80,6 +80,10 @@ type Config struct {
 	// LoginTime is the timeout from connecting to logging in. The default is 10 minutes.
 	LoginTime time.Duration
 
+	// PerUser limits the concurrent sessions of a read-only delegate, which do not lock the maildrop.
+	// The default is 50.
+	PerUser int
+
 	// Memory is the budget for downloads of large messages. Nil means no limit.
 	Memory *memory.Budget
 
@@ -99,6 +103,7 @@ func (cfg Config) validate() (Config, error) {
 	if cfg.LoginTime <= 0 {
 		cfg.LoginTime = minIdle
 	}
+	cfg.PerUser = cmp.Or(cfg.PerUser, 50)
 	cfg.Hostname = cmp.Or(cfg.Hostname, "localhost")
 	if cfg.Register == nil {
 		cfg.Register = logon.NoRegister{}
@@ -121,6 +126,8 @@ type Server struct {
 	stop         chan struct{}  // closed by Shutdown and Close
 	running      sync.WaitGroup // sessions
 	growths      growthCache
+	perUser      serve.SessionLimiter
+	limitLog     serve.LimitLog
 
 	mu        sync.Mutex // guards the following fields
 	stopping  bool

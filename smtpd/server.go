@@ -43,6 +43,7 @@ type Server struct {
 	inputs   sync.Pool      // *bufio.Reader of inputBuffer bytes
 	headers  sync.Pool      // *peekReader
 	notices  serve.LimitLog
+	perUser  serve.SessionLimiter
 
 	mu        sync.Mutex // guards the fields below
 	closed    bool
@@ -149,6 +150,7 @@ func (s *Server) checkListener(k Kind, a net.Addr) error {
 func (s *Server) listenerConfig(k Kind) serve.Config {
 	c := s.cfg.Listeners[k]
 	c.Name = k.String()
+	c.Queue = k.isSubmission()
 	if k != Submissions {
 		c.Refusal = func(cause string) string {
 			return "421 4.7.0 " + s.cfg.Hostname + " " + cause + "; try again later\r\n"

@@ -2,6 +2,7 @@ package smtpd
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/logon"
 )
 
@@ -99,26 +101,47 @@ func (s *session) AuthMechanisms() []string {
 func (s *session) offers(mech string) bool { return slices.Contains(s.AuthMechanisms(), mech) }
 
 func (s *session) Auth(mech string) (sasl.Server, error) {
-	done := func(a directory.Account) {
-		s.user, s.onEnd = &a, s.c.srv.svc.Register.Begin(s.logonConn(), a)
-		s.c.raw.Trust()
-	}
+	exchange := &authExchange{s: s}
+	done := func(a directory.Account) { exchange.refusal = s.logIn(a) }
 	srv, err := s.c.srv.svc.Logon.SASL(s.c.ctx, s.logonConn(), mech, done)
 	if err != nil {
 		return nil, s.refuse(atAuth, err)
 	}
-	return authExchange{s, srv}, nil
+	exchange.srv = srv
+	return exchange, nil
+}
+
+// logIn starts an authenticated user's session, or returns the reply if the account has too many.
+func (s *session) logIn(a directory.Account) error {
+	srv := s.c.srv
+	limit := srv.cfg.PerUser
+	release := srv.perUser.Acquire(serve.SessionKey{Mailbox: a.ID, Person: a.Actor().ID}, limit)
+	if release == nil {
+		srv.notices.Exceeded(srv.log, "[limits] sessions_per_user", int64(limit), "account_id", a.ID, logon.DelegateAttr(a))
+		return newReply(421, 4, 7, 0, fmt.Sprintf("Too many sessions, at most %d; try again later", limit))
+	}
+	end := srv.svc.Register.Begin(s.logonConn(), a)
+	s.user = &a
+	s.onEnd = func() {
+		release()
+		end()
+	}
+	s.c.raw.Trust()
+	return nil
 }
 
 // An authExchange turns the errors of a SASL exchange into replies.
 type authExchange struct {
-	s   *session
-	srv sasl.Server
+	s       *session
+	srv     sasl.Server
+	refusal error // from logIn
 }
 
-func (a authExchange) Next(response []byte) (challenge []byte, done bool, err error) {
+func (a *authExchange) Next(response []byte) (challenge []byte, done bool, err error) {
 	challenge, done, err = a.srv.Next(response)
 	switch {
+	case a.refusal != nil:
+		return nil, false, a.refusal
 	case err == nil:
 		return challenge, done, nil
 	case errors.Is(err, sasl.ErrUnexpectedClientResponse):

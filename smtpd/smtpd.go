@@ -150,6 +150,7 @@ type Config struct {
 	MaxRecipients   int   // per transaction; 0 means 100, the minimum in RFC 5321 section 4.5.3.1.8
 	MaxErrors       int   // errors before a 421 reply; 0 means 20. Each accepted message resets the count
 	MaxIdle         int   // non-mail commands, such as NOOP, before a 421 reply; 0 means 100. Reset in the same way
+	PerUser         int   // concurrent submission sessions per account; 0 means 50
 
 	// ClearText specifies which clients may log in without TLS.
 	ClearText logon.ClearText
@@ -170,7 +171,7 @@ type Config struct {
 	RecipientTimeout time.Duration
 
 	// Listeners holds connection limits and timeouts for each kind of listener. The Server fills in
-	// Name, Refusal, Logger and Metrics. A zero Limits.Session means 30 minutes.
+	// Name, Queue, Refusal, Logger and Metrics. A zero Limits.Session means 30 minutes.
 	Listeners    map[Kind]serve.Config
 	ServeMetrics *serve.Metrics // optional
 
@@ -187,6 +188,7 @@ func (c Config) withDefaults() Config {
 	c.MaxMessageBytes = cmp.Or(c.MaxMessageBytes, 50<<20)
 	c.MaxRecipients = cmp.Or(c.MaxRecipients, 100)
 	c.MaxErrors = cmp.Or(c.MaxErrors, 20)
+	c.PerUser = cmp.Or(c.PerUser, 50)
 	c.MaxIdle = cmp.Or(c.MaxIdle, 100)
 	c.RecipientTimeout = cmp.Or(c.RecipientTimeout, 2*time.Second)
 	if c.Now == nil {

@@ -87,7 +87,10 @@ type Conn struct {
 	bulk     sync.Once // calls LimitUnsent at the first write of at least bulkWrite bytes
 	memory   *memory.Reservation
 
-	keepAlive keepAliveState // guarded by l.mu
+	// Guarded by l.mu.
+	keepAlive      keepAliveState
+	counted        bool   // counts toward Config.PerAddr
+	releaseAccount func() // nil unless it counts toward Config.PerUser
 
 	mu           sync.Mutex // guards the fields below
 	limits       Limits
@@ -176,9 +179,6 @@ func (c *Conn) Remote() netip.Addr { return c.remote }
 
 // Local reports whether the peer is on this host: loopback or a Unix socket.
 func (c *Conn) Local() bool { return local(c.remote) }
-
-// Trust records that a user logged in over this connection. See Config.Reserve.
-func (c *Conn) Trust() { c.l.trust(c.remote) }
 
 // Renew replaces the limits, for example after login. Session still counts from accept. A Read
 // in progress keeps its deadline.

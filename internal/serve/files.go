@@ -33,3 +33,19 @@ func (l *Listener) returnFiles() {
 		pool.used.Add(-int64(l.cfg.ConnFiles))
 	}
 }
+
+// takeSpare counts the descriptor of a waiting connection. It returns false rather than use the last
+// quarter of the pool, which is for admitted connections. A nil pool has no limit.
+func (p *FilePool) takeSpare() bool {
+	if p == nil || p.used.Add(1) <= p.Limit/4*3 {
+		return true
+	}
+	p.returnSpare()
+	return false
+}
+
+func (p *FilePool) returnSpare() {
+	if p != nil {
+		p.used.Add(-1)
+	}
+}

@@ -1,11 +1,9 @@
 package serve
 
 import (
-	"context"
 	"maps"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 )
 
@@ -32,7 +30,7 @@ type gate struct {
 	proxies                 []netip.Prefix
 
 	open    int
-	from    map[netip.Addr]int // open connections by addrKey; no zero entries
+	from    map[netip.Addr]int // anonymous connections by addrKey; no zero entries
 	trusted map[netip.Addr]time.Time
 }
 
@@ -82,11 +80,6 @@ func (g *gate) mayUseReserve(a netip.Addr, now time.Time) bool {
 	return local(a) || !now.After(g.trusted[addrKey(a)])
 }
 
-// nearLimit reports whether a has used most of the connections that one address is allowed.
-func (g *gate) nearLimit(a netip.Addr) bool {
-	return g.capped(a) && NearLimit(g.from[addrKey(a)], g.perAddr)
-}
-
 func (g *gate) capped(a netip.Addr) bool {
 	return g.perAddr > 0 && (g.capLocal || !IsTrusted(g.proxies, a))
 }
@@ -94,9 +87,13 @@ func (g *gate) capped(a netip.Addr) bool {
 // leave undoes enter.
 func (g *gate) leave(a netip.Addr) {
 	g.open--
-	if !g.capped(a) {
-		return
+	if g.capped(a) {
+		g.releaseAddress(a)
 	}
+}
+
+// releaseAddress stops counting a connection for a capped address. It still counts as open.
+func (g *gate) releaseAddress(a netip.Addr) {
 	b := addrKey(a)
 	if g.from[b]--; g.from[b] <= 0 {
 		delete(g.from, b)
@@ -130,58 +127,4 @@ func (g *gate) evict(now time.Time) {
 // IsTrusted reports whether a peer is on this host or in one of the networks.
 func IsTrusted(networks []netip.Prefix, a netip.Addr) bool {
 	return local(a) || slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(a) })
-}
-
-// A ClientLimiter limits the concurrent requests of each client behind a reverse proxy, where
-// connections do not identify the client. As for Config.PerAddr, a client is an IPv4 address or an
-// IPv6 /64. The zero value is ready for concurrent use.
-type ClientLimiter struct {
-	mu     sync.Mutex             // guards active and client.users
-	active map[netip.Addr]*client // only clients with requests in progress, so the listener's limits bound its size
-}
-
-type client struct {
-	slots chan struct{}
-	users int // requests that hold a slot or wait for one
-}
-
-// PerAddr returns Config.PerAddr of the listener that accepted c; negative means no limit.
-func (c *Conn) PerAddr() int { return c.l.cfg.PerAddr }
-
-// Enter waits until the client is below the limit on running requests, and returns a function to
-// call when the request ends. It returns nil if ctx is done first or as many are already waiting.
-func (c *ClientLimiter) Enter(ctx context.Context, a netip.Addr, limit int) (leave func()) {
-	key := addrKey(a)
-	c.mu.Lock()
-	if c.active == nil {
-		c.active = make(map[netip.Addr]*client)
-	}
-	cl := c.active[key]
-	if cl == nil {
-		cl = &client{slots: make(chan struct{}, limit)}
-		c.active[key] = cl
-	}
-	cl.users++
-	mayWait := cl.users <= 2*limit
-	c.mu.Unlock()
-	if mayWait {
-		select {
-		case cl.slots <- struct{}{}:
-			return func() {
-				<-cl.slots
-				c.drop(key, cl)
-			}
-		case <-ctx.Done():
-		}
-	}
-	c.drop(key, cl)
-	return nil
-}
-
-func (c *ClientLimiter) drop(key netip.Addr, cl *client) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if cl.users--; cl.users == 0 {
-		delete(c.active, key)
-	}
 }

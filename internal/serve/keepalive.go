@@ -2,7 +2,6 @@ package serve
 
 import (
 	"net"
-	"net/netip"
 	"time"
 )
 
@@ -39,14 +38,10 @@ func (c *Conn) RelaxKeepAlive() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, open := l.open[c]
-	if !open || c.keepAlive != keepAliveInitial || l.gate.nearLimit(c.remote) {
+	if !open || c.keepAlive != keepAliveInitial {
 		return
 	}
-	key := addrKey(c.remote)
-	if l.relaxed[key] == nil {
-		l.relaxed[key] = make(map[*Conn]struct{})
-	}
-	l.relaxed[key][c] = struct{}{}
+	l.relaxed[c] = struct{}{}
 	c.keepAlive = keepAliveRelaxed
 	c.setKeepAlive(l.cfg.IdleKeepAlive)
 }
@@ -61,7 +56,7 @@ func (c *Conn) Probe() {
 
 func (c *Conn) probeLocked() {
 	if c.keepAlive == keepAliveRelaxed {
-		c.l.forgetRelaxedLocked(c)
+		delete(c.l.relaxed, c)
 		c.setKeepAlive(shortKeepAlive)
 		c.limitRetransmission(vanishedTimeout)
 	}
@@ -73,24 +68,10 @@ func (c *Conn) setKeepAlive(idle time.Duration) {
 	_ = c.Conn.(*net.TCPConn).SetKeepAlivePeriod(idle) // Limits.Idle applies in any case
 }
 
-func (l *Listener) forgetRelaxedLocked(c *Conn) {
-	key := addrKey(c.remote)
-	delete(l.relaxed[key], c)
-	if len(l.relaxed[key]) == 0 {
-		delete(l.relaxed, key)
-	}
-}
-
-func (l *Listener) probeAddressLocked(a netip.Addr) {
-	for c := range l.relaxed[addrKey(a)] {
-		c.probeLocked()
-	}
-}
-
 func (l *Listener) probeAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for a := range l.relaxed {
-		l.probeAddressLocked(a)
+	for c := range l.relaxed {
+		c.probeLocked()
 	}
 }

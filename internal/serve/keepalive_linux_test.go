@@ -45,21 +45,18 @@ func wantKeepAlive(t *testing.T, c *Conn, seconds int) {
 	}
 }
 
-func TestLimitsRestoreFrequentKeepAlives(t *testing.T) {
-	for name, cfg := range map[string]Config{"address": {PerAddr: 4, CapLocal: true}, "total": {Conns: 2}} {
-		t.Run(name, func(t *testing.T) {
-			connect := tcpClients(t, cfg)
-			c, _ := connect()
-			wantKeepAlive(t, c, 15)
-			c.RelaxKeepAlive()
-			connect()
-			wantKeepAlive(t, c, 600)
-			connect()
-			wantKeepAlive(t, c, 15)
-			c.RelaxKeepAlive()
-			wantKeepAlive(t, c, 15)
-		})
-	}
+func TestFullListenerRestoresFrequentKeepAlives(t *testing.T) {
+	connect := tcpClients(t, Config{Conns: 2, PerAddr: 1, CapLocal: true})
+	c, _ := connect()
+	wantKeepAlive(t, c, 15)
+	c.Trust()
+	c.RelaxKeepAlive()
+	connect() // the address is at its limit, but c does not count for that
+	wantKeepAlive(t, c, 600)
+	connect()
+	wantKeepAlive(t, c, 15)
+	c.RelaxKeepAlive()
+	wantKeepAlive(t, c, 15)
 }
 
 func TestClosedConnectionIsForgotten(t *testing.T) {
@@ -67,6 +64,6 @@ func TestClosedConnectionIsForgotten(t *testing.T) {
 	c.RelaxKeepAlive()
 	c.Close()
 	if got := len(c.l.relaxed); got != 0 {
-		t.Errorf("got %d addresses, want 0", got)
+		t.Errorf("got %d connections, want 0", got)
 	}
 }

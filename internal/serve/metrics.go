@@ -9,6 +9,7 @@ type Metrics struct {
 	Expired      *prometheus.CounterVec
 	AcceptErrors *prometheus.CounterVec
 	Open         *prometheus.GaugeVec
+	Waiting      *prometheus.GaugeVec
 }
 
 // NewMetrics returns unregistered Metrics.
@@ -23,18 +24,21 @@ func NewMetrics() *Metrics {
 		AcceptErrors: counter("covey_accept_errors_total", "Failed attempts to accept a connection, for example for lack of file descriptors."),
 		Open: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "covey_connections_open", Help: "Currently open connections."}, []string{"listener"}),
+		Waiting: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "covey_connections_waiting", Help: "Connections that are queued at the per-address limit."}, []string{"listener"}),
 	}
 }
 
 // Collectors returns the collectors to register.
 func (m *Metrics) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.Accepted, m.Refused, m.Expired, m.AcceptErrors, m.Open}
+	return []prometheus.Collector{m.Accepted, m.Refused, m.Expired, m.AcceptErrors, m.Open, m.Waiting}
 }
 
 // addListener starts a listener's error counters at 0, because alerts cannot see the increase that
 // creates a series.
 func (m *Metrics) addListener(name string) {
 	m.AcceptErrors.WithLabelValues(name)
+	m.Waiting.WithLabelValues(name)
 	for _, reason := range []string{byTotal, byAddress, byMemory, byProxy} {
 		m.Refused.WithLabelValues(name, reason)
 	}

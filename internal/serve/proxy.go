@@ -30,6 +30,10 @@ type ProxyConfig struct {
 	// in which the client speaks first, and listeners that grant nothing by address.
 	Optional bool
 
+	// HTTPProxies lists the peers for which the header is optional, because they can also name the
+	// client in each request.
+	HTTPProxies []netip.Prefix
+
 	Logger  *slog.Logger // nil: discard logs
 	Metrics *Metrics     // nil: not reported
 }
@@ -126,7 +130,7 @@ func (p *proxyListener) acceptLoop() {
 	for p.ctx.Err() == nil {
 		c, err := p.Listener.Accept()
 		tcp, ok := c.(*net.TCPConn)
-		if !ok || !p.isProxy(RemoteIP(c)) {
+		if !ok || !comesFrom(c, p.cfg.From) {
 			p.deliver(acceptResult{c, err}) // after an error, the caller's backoff paces this loop
 			continue
 		}
@@ -156,8 +160,9 @@ func (p *proxyListener) acquirePending() bool {
 	return !p.stalled
 }
 
-func (p *proxyListener) isProxy(a netip.Addr) bool {
-	return slices.ContainsFunc(p.cfg.From, func(n netip.Prefix) bool { return n.Contains(a.WithZone("")) })
+func comesFrom(c net.Conn, networks []netip.Prefix) bool {
+	a := RemoteIP(c).WithZone("")
+	return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(a) })
 }
 
 func (p *proxyListener) deliver(r acceptResult) {
@@ -176,12 +181,13 @@ func (p *proxyListener) readHeader(c *net.TCPConn) {
 	input := &recorder{Reader: c}
 	client, err := proxyproto.Read(input)
 	_ = c.SetReadDeadline(time.Time{})
+	optional := p.cfg.Optional || comesFrom(c, p.cfg.HTTPProxies)
 	switch {
 	case !stop():
 		_ = c.Close()
 	case err == nil:
-		p.deliver(acceptResult{conn: &proxiedConn{c, clientAddr(c, client)}})
-	case p.cfg.Optional && (errors.Is(err, proxyproto.ErrMissing) || errors.Is(err, os.ErrDeadlineExceeded) && len(input.start) == 0):
+		p.deliver(acceptResult{conn: &proxiedConn{c, p.clientAddr(c, client)}})
+	case optional && (errors.Is(err, proxyproto.ErrMissing) || errors.Is(err, os.ErrDeadlineExceeded) && len(input.start) == 0):
 		p.deliver(acceptResult{conn: &replayConn{c, io.MultiReader(bytes.NewReader(input.start), c)}})
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET): // a plain TCP health check
 		_ = c.Close()
@@ -195,13 +201,13 @@ func (p *proxyListener) readHeader(c *net.TCPConn) {
 }
 
 // clientAddr returns the address to use for a connection. If the header has none, that is the
-// proxy's own, except on loopback: an unidentified client must not get the privileges of this host.
-func clientAddr(c *net.TCPConn, reported netip.AddrPort) *net.TCPAddr {
+// proxy's own, except for loopback and HTTP proxies: an unidentified client must not get their privileges.
+func (p *proxyListener) clientAddr(c *net.TCPConn, reported netip.AddrPort) *net.TCPAddr {
 	if reported.IsValid() {
 		return net.TCPAddrFromAddrPort(reported)
 	}
 	proxy := c.RemoteAddr().(*net.TCPAddr)
-	if proxy.IP.IsLoopback() {
+	if proxy.IP.IsLoopback() || comesFrom(c, p.cfg.HTTPProxies) {
 		return &net.TCPAddr{IP: net.IPv4zero, Port: proxy.Port}
 	}
 	return proxy

@@ -137,3 +137,12 @@ func TestBurstWaitsForProxyHeaders(t *testing.T) {
 		}
 	})
 }
+
+func TestHTTPProxyMayOmitHeader(t *testing.T) {
+	for network, want := range map[string]string{"127.0.0.1/32": "127.0.0.1 POST / ", "127.0.0.2/32": ""} {
+		dial, _ := proxiedEcho(t, "127.0.0.0/8", ProxyConfig{HTTPProxies: []netip.Prefix{netip.MustParsePrefix(network)}, Timeout: time.Hour})
+		if got := proxiedReply(dial("POST / ")); got != want {
+			t.Errorf("HTTP proxy %s: got %q, want %q", network, got, want)
+		}
+	}
+}

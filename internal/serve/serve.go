@@ -36,10 +36,17 @@ type Config struct {
 	// connection without a descriptor cannot even be sent an error.
 	Conns int
 
-	// PerAddr is the maximum number of open connections from one IPv4 address or IPv6 /64; 0 means
+	// PerAddr is the maximum number of anonymous connections from one IPv4 address or IPv6 /64; 0 means
 	// 50, and negative means no limit. Loopback and Unix sockets are exempt unless CapLocal is set.
 	PerAddr  int
 	CapLocal bool
+
+	// Queue makes connections above PerAddr wait for a slot. It suits protocols with a login, which
+	// frees a slot (Conn.Trust).
+	Queue bool
+
+	// PerUser is the number of an account's connections that Conn.TrustAs exempts from PerAddr; 0 means 50.
+	PerUser int
 
 	// Proxies lists the networks of reverse proxies, which are exempt from PerAddr. The protocol
 	// layer limits their clients with a ClientLimiter.
@@ -84,6 +91,7 @@ func (cfg Config) withDefaults(l net.Listener) Config {
 		cfg.Conns = 4096
 	}
 	cfg.PerAddr = cmp.Or(cfg.PerAddr, 50)
+	cfg.PerUser = cmp.Or(cfg.PerUser, 50)
 	cfg.Reserve = cmp.Or(cfg.Reserve, cfg.Conns/8)
 	cfg.Reserve = min(max(cfg.Reserve, 0), cfg.Conns/2)
 	cfg.IdleKeepAlive = cmp.Or(cfg.IdleKeepAlive, 10*time.Minute)
@@ -112,30 +120,34 @@ type Listener struct {
 
 	closing  sync.Once
 	done     chan struct{} // closed by Close
-	refusing sync.WaitGroup
+	running  sync.WaitGroup
 	limitLog LimitLog
+	queue    *waitQueue     // stays empty without Config.Queue
+	accounts SessionLimiter // for Config.PerUser; locked after mu
 
 	mu       sync.Mutex // guards the fields below
 	closed   bool
 	refusals int // refusal replies being written, at most maxRefusals
 	gate     gate
 	open     map[*Conn]struct{}
-	relaxed  map[netip.Addr]map[*Conn]struct{} // connections in state keepAliveRelaxed, by addrKey
+	relaxed  map[*Conn]struct{} // connections in state keepAliveRelaxed
 }
 
 // Wrap returns a Listener that accepts connections from l and takes ownership of it.
 func Wrap(l net.Listener, cfg Config) *Listener {
 	cfg = cfg.withDefaults(l)
 	cfg.Metrics.addListener(cfg.Name)
-	return &Listener{
+	wrapped := &Listener{
 		inner: l,
 		cfg:   cfg,
 		done:  make(chan struct{}),
 		gate:  newGate(cfg),
 		open:  make(map[*Conn]struct{}),
 
-		relaxed: make(map[netip.Addr]map[*Conn]struct{}),
+		relaxed: make(map[*Conn]struct{}),
 	}
+	wrapped.queue = newWaitQueue(wrapped)
+	return wrapped
 }
 
 // Accept waits for the next connection that is within the limits and returns it as a *Conn. It
@@ -144,7 +156,7 @@ func Wrap(l net.Listener, cfg Config) *Listener {
 func (l *Listener) Accept() (net.Conn, error) {
 	var delay time.Duration
 	for {
-		c, err := l.inner.Accept()
+		c, err := l.next()
 		if err != nil {
 			if delay, err = l.afterError(err, delay); err != nil {
 				return nil, err
@@ -152,12 +164,23 @@ func (l *Listener) Accept() (net.Conn, error) {
 			continue
 		}
 		delay = 0
-		if conn, reason := l.admit(c); reason == "" {
+		conn, reason := l.admit(c)
+		if reason == "" {
 			return conn, nil
-		} else {
+		}
+		mayWait := reason == byAddress && l.cfg.Queue
+		if !mayWait || !l.queue.add(c) {
 			l.refuse(c, reason)
 		}
 	}
+}
+
+// next waits for a connection to admit or refuse.
+func (l *Listener) next() (net.Conn, error) {
+	if l.cfg.Queue {
+		return l.queue.accept()
+	}
+	return l.inner.Accept()
 }
 
 // afterError backs off after an accept error and returns the delay that it used. It returns an
@@ -220,9 +243,7 @@ func (l *Listener) admit(c net.Conn) (*Conn, string) {
 		conn.memory.Release()
 		return nil, byFiles
 	}
-	if l.gate.nearLimit(conn.remote) {
-		l.probeAddressLocked(conn.remote)
-	}
+	conn.counted = l.gate.capped(conn.remote)
 	l.open[conn] = struct{}{}
 	l.cfg.Metrics.Accepted.WithLabelValues(l.cfg.Name).Inc()
 	l.cfg.Metrics.Open.WithLabelValues(l.cfg.Name).Inc()
@@ -235,15 +256,30 @@ func (l *Listener) leave(c *Conn) {
 	defer l.mu.Unlock()
 	delete(l.open, c)
 	c.memory.Release()
-	l.gate.leave(c.remote)
+	l.gate.open--
+	c.releaseAddressLocked()
+	if c.releaseAccount != nil {
+		c.releaseAccount()
+	}
 	l.returnFiles()
-	l.forgetRelaxedLocked(c)
+	delete(l.relaxed, c)
 	l.cfg.Metrics.Open.WithLabelValues(l.cfg.Name).Dec()
 }
 
 // refuse sends c the reason for its refusal and closes it. The write happens in another goroutine,
 // so that a peer that does not read cannot block Accept.
 func (l *Listener) refuse(c net.Conn, reason string) {
+	text := l.reportRefusal(c, reason)
+	if reason != byAddress {
+		l.probeAll()
+	}
+	if !l.startRefusal(c, text) {
+		_ = c.Close()
+	}
+}
+
+// reportRefusal counts and logs a refusal, and returns the text for the client.
+func (l *Listener) reportRefusal(c net.Conn, reason string) string {
 	label := reason
 	if reason == byFiles {
 		label = byTotal
@@ -265,12 +301,7 @@ func (l *Listener) refuse(c net.Conn, reason string) {
 		text = fmt.Sprintf("Too many connections from your address, at most %d", l.cfg.PerAddr)
 		l.limitLog.Exceeded(l.cfg.Logger, "[limits] per_address", int64(l.cfg.PerAddr), "listener", l.cfg.Name, "remote", c.RemoteAddr())
 	}
-	if reason != byAddress {
-		l.probeAll()
-	}
-	if !l.startRefusal(c, text) {
-		_ = c.Close()
-	}
+	return text
 }
 
 // startRefusal starts a goroutine to write a refusal, unless there are too many or the listener is
@@ -282,10 +313,8 @@ func (l *Listener) startRefusal(c net.Conn, text string) bool {
 		return false
 	}
 	l.refusals++
-	l.refusing.Go(func() {
-		_ = c.SetDeadline(time.Now().Add(refusalTimeout))
-		_, _ = io.WriteString(c, l.cfg.Refusal(text))
-		_ = c.Close()
+	l.running.Go(func() {
+		l.writeRefusal(c, text)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.refusals--
@@ -293,11 +322,20 @@ func (l *Listener) startRefusal(c net.Conn, text string) bool {
 	return true
 }
 
+// writeRefusal sends a refusal, if the protocol has one, and closes c.
+func (l *Listener) writeRefusal(c net.Conn, text string) {
+	if l.cfg.Refusal != nil {
+		_ = c.SetDeadline(time.Now().Add(refusalTimeout))
+		_, _ = io.WriteString(c, l.cfg.Refusal(text))
+	}
+	_ = c.Close()
+}
+
 // Addr returns the listener's address.
 func (l *Listener) Addr() net.Addr { return l.inner.Addr() }
 
 // Close stops accepting and waits up to a second for pending refusals to be written. Accepted
-// connections stay open. It is idempotent.
+// connections stay open, and queued ones are closed. It is idempotent.
 func (l *Listener) Close() error {
 	var err error
 	l.closing.Do(func() {
@@ -305,18 +343,13 @@ func (l *Listener) Close() error {
 		l.closed = true
 		l.mu.Unlock()
 		close(l.done)
+		l.queue.close()
 		if err = l.inner.Close(); err != nil {
 			err = fmt.Errorf("close listener %s: %w", l.cfg.Name, err)
 		}
 	})
-	l.refusing.Wait()
+	l.running.Wait()
 	return err
-}
-
-func (l *Listener) trust(a netip.Addr) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.gate.trust(a, time.Now())
 }
 
 // TLS returns a listener for an implicit TLS port. Its connections are *tls.Conn over *Conn. The

@@ -75,8 +75,11 @@ const maxUnsent = 64 << 10
 // stopped reading; that memory counts against the node's cgroup. Unlike a fixed send buffer, it
 // does not limit throughput at high latency. It does nothing for other kinds of connection.
 func LimitUnsent(c net.Conn) {
-	if p, ok := c.(*proxiedConn); ok {
+	switch p := c.(type) {
+	case *proxiedConn:
 		c = p.TCPConn
+	case *replayConn:
+		c = p.Conn
 	}
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {

@@ -33,7 +33,9 @@ func (s *Service) Answer(ctx context.Context, a Answer) error {
 	if err := s.cfg.Room(); err != nil {
 		return err
 	}
-	to, err := s.recipientAt(ctx, a.To, a.Received)
+	held := s.largestDelivery()
+	defer held.Release()
+	to, err := s.recipientAt(held.Attach(ctx), a.To, a.Received)
 	if errors.Is(err, covey.Denied) { // an external domain
 		to, err = s.Outside(a.Account.ID, a.To, 0)
 		to.Notify = NotifyNever

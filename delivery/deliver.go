@@ -104,6 +104,13 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	if e.Parsed != nil {
 		e.Parsed(up.Summary())
 	}
+	if slices.ContainsFunc(e.Recipients, isCollapsed) {
+		held := s.deliveryMemory.OnDemand(int64(totalSize(e.Recipients)) * destinationBytes)
+		defer held.Release()
+		if p, ifSpam, err = s.replan(ctx, &e, shards, held); err != nil {
+			return Receipt{}, err
+		}
+	}
 	if err := p.applyVerdict(ctx, e); err != nil {
 		return Receipt{}, err
 	}
@@ -148,6 +155,12 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	}
 	defer s.reportSent(ctx, e, summary, up.Heading())()
 	s.commit(ctx, e, p, up)
+	return s.finish(e, p, up), nil
+}
+
+// finish returns the receipt of a transaction after commit, and records whether a retry is expected.
+func (s *Service) finish(e Envelope, p *plan, up *mailbox.Upload) Receipt {
+	summary := up.Summary()
 	rec := Receipt{ID: up.ID(), Size: summary.Size, Outcomes: p.outcomes(e.Recipients), MessageID: summary.Header.MessageID, hasMessageID: p.origin.hasMessageID}
 	if s.cfg.TraceSubjects != nil && s.cfg.TraceSubjects() {
 		rec.Subject = textclean.Line(summary.Header.SubjectText(), maxLoggedSubject)
@@ -172,7 +185,7 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	if rec.Queued+rec.Waiting > 0 || slices.ContainsFunc(e.Recipients, func(r Recipient) bool { return p.waits(&r) }) {
 		rec.InQueue = p.inQueue(e.Recipients)
 	}
-	return rec, nil
+	return rec
 }
 
 // receive reads a message into up, and passes it through Config.VirusCheck. The check runs here, and
@@ -204,6 +217,7 @@ func (s *Service) makePlan(e Envelope) (*plan, error) {
 	if p.queueAll && !s.Holds() || e.Submission != nil && e.Submission.Draft != nil && !s.Letters() {
 		return nil, covey.Errorf(covey.Unavailable, "not all nodes support scheduled delivery")
 	}
+	p.addCollapsed(e)
 	if !p.queueAll {
 		p.addAccounts(p.from, e.Recipients)
 	}

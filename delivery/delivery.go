@@ -24,6 +24,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/mailbox"
 )
 
@@ -90,6 +91,9 @@ type Config struct {
 	Outgoing *OutgoingConfig // nil disables outbound mail
 	Forward  *ForwardConfig  // nil disables forwarding and lists
 
+	// ExpansionMemory covers the members of large lists, which use at most half of it. It is optional.
+	ExpansionMemory *memory.Budget
+
 	Now func() time.Time // default time.Now
 
 	// CheckMigrating returns an error if an account's mail must wait because it is being migrated.
@@ -104,6 +108,8 @@ type Service struct {
 	open            *openDeliveries
 	localDeliveries localDeliveryList
 	limiter         *rateLimiter
+
+	lookupMemory, deliveryMemory *memory.Portion // of Config.ExpansionMemory
 }
 
 // New returns a Service. It does no I/O.
@@ -130,6 +136,8 @@ func New(cfg Config) *Service {
 		cfg.Now = time.Now
 	}
 	s := &Service{cfg: cfg, confirmations: newConfirmations(), open: newOpenDeliveries(), limiter: &rateLimiter{used: make(map[covey.AccountID]*usage)}}
+	s.lookupMemory = cfg.ExpansionMemory.Portion(expansionPortion)
+	s.deliveryMemory = cfg.ExpansionMemory.Portion(expansionPortion)
 	if cfg.Outgoing != nil {
 		s.limiter.limit = cfg.Outgoing.HourlyRecipients
 	}
@@ -139,7 +147,7 @@ func New(cfg Config) *Service {
 // A Recipient is one accepted recipient of a transaction.
 type Recipient struct {
 	Address covey.Address       // as given by the client
-	Targets []directory.Account // the accounts it delivers to; empty for an external recipient
+	Targets []directory.Account // the accounts it delivers to; empty for an external recipient; see also RecipientFor
 
 	// DSN parameters from an authenticated sender.
 	Notify   Notify

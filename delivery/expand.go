@@ -55,7 +55,8 @@ type route struct {
 	full   map[covey.AccountID]error
 	down   map[covey.ShardID]error
 
-	deferred error // the outcome of a recipient that was taken out of the transaction after DATA
+	collapsed *collapsedList // set while the destinations are left out
+	deferred  error          // the outcome of a recipient that was taken out of the transaction after DATA
 }
 
 // forwards reports whether all nodes support forwarding and lists.
@@ -224,9 +225,9 @@ func (r *Recipient) Admit(ctx context.Context, from covey.Address, user *directo
 	if user == nil && len(r.restricted)+len(earlier[0].restricted) > 0 {
 		return covey.Errorf(covey.Limit, "%w", covey.Bound("A restricted address needs a transaction of its own"))
 	}
-	targets, external := len(r.Targets), r.externalCount()
+	targets, external := r.targetCount(), r.externalCount()
 	for i := range earlier {
-		targets, external = targets+len(earlier[i].Targets), external+earlier[i].externalCount()
+		targets, external = targets+earlier[i].targetCount(), external+earlier[i].externalCount()
 	}
 	if targets > maxTargets || external > storage.MaxAddressees {
 		return covey.Errorf(covey.Limit, "%w", covey.Bound("Too many recipients after alias expansion"))
@@ -234,7 +235,17 @@ func (r *Recipient) Admit(ctx context.Context, from covey.Address, user *directo
 	return nil
 }
 
+func (r *Recipient) targetCount() int {
+	if r.collapsed != nil {
+		return r.collapsed.targets
+	}
+	return len(r.Targets)
+}
+
 func (r *Recipient) externalCount() int {
+	if r.collapsed != nil {
+		return r.collapsed.forwards
+	}
 	if r.externalDomain != "" {
 		return 1
 	}
@@ -249,6 +260,9 @@ type author struct {
 
 // checkAuthor returns an error unless the author may post to each of r's restricted aliases.
 func (r *Recipient) checkAuthor(ctx context.Context, a author) error {
+	if r.collapsed != nil {
+		return r.collapsed.authorErr
+	}
 	for _, alias := range r.restricted {
 		if err := r.directory.CheckAuthor(ctx, alias, a.account, a.address); err != nil {
 			return err

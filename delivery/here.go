@@ -40,6 +40,11 @@ func (s *Service) DeliverHere(ctx context.Context, shard covey.ShardID, m *stora
 
 // deliverGroup is like DeliverHere for recipients that have the same result from redirectedBy.
 func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage) []error {
+	held, reserveErr := s.reserveQueued(ctx, m)
+	if reserveErr != nil {
+		return slices.Repeat([]error{reserveErr}, len(m.Recipients))
+	}
+	defer held.Release()
 	rcpts, unresolved := make([]Recipient, len(m.Recipients)), make([]error, len(m.Recipients))
 	p := &plan{from: m.Sender, listsAddresses: s.cfg.Forward.listsAddresses()}
 	if !m.Recipients[0].Forwarded() { // a forward has its own fields
@@ -50,7 +55,7 @@ func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *stor
 		p.fields = s.submitterFields(m.Sender, m.Account, m.Recipients[0].Forward.Cause.Writer, bounces)
 	}
 	for i, r := range m.Recipients {
-		rcpts[i], unresolved[i] = s.queuedRecipient(ctx, r.Addressee, m.Time)
+		rcpts[i], unresolved[i] = s.queuedRecipient(held.Attach(ctx), r.Addressee, m.Time)
 	}
 	joinWaitingMembers(rcpts, unresolved)
 	for i, r := range m.Recipients {

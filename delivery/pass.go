@@ -10,8 +10,9 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// passBatch is how many queue entries are read at a time.
-const passBatch = 64
+// passBatch is how many queue entries are read at a time. It is small because one entry can name
+// thousands of members of a list.
+const passBatch = 4
 
 // quickRetries is how often a redirected message is retried without backoff. It waits only
 // until the move is committed or canceled.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -147,7 +148,7 @@ func (s *Service) CheckResubmit(ctx context.Context, m *storage.OutgoingMessage)
 		if err != nil {
 			continue // left for the actual submission to check
 		}
-		if _, err = s.submittedRecipient(ctx, to); errors.Is(err, covey.Denied) && s.cfg.Outgoing != nil && s.cfg.Outgoing.Supported() {
+		if _, err = s.RecipientFor(ctx, to, &directory.Account{ID: m.Account}, nil); errors.Is(err, covey.Denied) && s.cfg.Outgoing != nil && s.cfg.Outgoing.Supported() {
 			external++
 		} else if err != nil {
 			return to, err

@@ -97,5 +97,8 @@ func (s *Service) AdmitRedirect(ctx context.Context, r Redirect) error {
 
 // IsOutbound reports whether a user's message has external recipients, directly or through a list.
 func (e *Envelope) IsOutbound() bool {
+	if slices.ContainsFunc(e.Recipients, func(r Recipient) bool { return r.collapsed != nil && r.collapsed.outbound }) {
+		return true
+	}
 	return listMembers(e.Recipients...) > 0 || slices.ContainsFunc(e.Recipients, func(r Recipient) bool { return r.externalDomain != "" })
 }

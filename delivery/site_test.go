@@ -17,6 +17,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/storage"
 )
@@ -29,6 +30,7 @@ type site struct {
 	dir    *directory.Service
 	people map[string]directory.Account
 	down   map[covey.ShardID]error // what Config.Reachable returns
+	memory *memory.Budget
 }
 
 const siteShards = 2
@@ -48,10 +50,12 @@ func newSite(t *testing.T, level uint32) *site {
 	for _, name := range []string{"a.test", "b.test"} {
 		s.must(s.dir.AddDomain(t.Context(), name))
 	}
+	s.memory = memory.New(64<<20, 0)
 	yes := func() bool { return true }
 	s.fixture = fixture{delivery.New(delivery.Config{
 		Directory: s.dir, Mailboxes: c.Service, Shards: c, Now: c.Now, Node: 1, Boot: 1, CheckMigrating: s.dir.CheckMigrating,
-		Reachable: func(_ context.Context, id covey.ShardID) error { return s.down[id] },
+		ExpansionMemory: s.memory,
+		Reachable:       func(_ context.Context, id covey.ShardID) error { return s.down[id] },
 		Forward: &delivery.ForwardConfig{
 			Directory: s.dir, Logger: slog.New(slog.DiscardHandler), Hostnames: func() []string { return []string{"mx1.host.test", "mx2.other.test"} },
 		},

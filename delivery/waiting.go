@@ -15,15 +15,6 @@ import (
 // message. After a login, an account that cannot receive mail now is therefore treated like a member
 // of a list: the message is accepted, and that account's copy waits in a queue.
 
-// RecipientFor is like Recipient for the next recipient of a transaction. The user is nil if the
-// sender has not logged in. Otherwise a full, migrating or unreachable account is accepted too.
-func (s *Service) RecipientFor(ctx context.Context, to covey.Address, user *directory.Account, earlier []Recipient) (Recipient, error) {
-	if user == nil {
-		return s.Recipient(ctx, to)
-	}
-	return s.submittedRecipient(ctx, to)
-}
-
 // submittedRecipient is like Recipient for a sender who has logged in.
 func (s *Service) submittedRecipient(ctx context.Context, to covey.Address) (Recipient, error) {
 	if !s.forwards() {
@@ -68,7 +59,7 @@ func (s *Service) checkAnyShard(ctx context.Context, p *plan) error {
 }
 
 // handleMigrating deals with the recipients that are migrating once the data has been read, which may
-// be long after RCPT. A recipient that has a reply of its own from a mail server's point of view is
+// be long after RCPT. Without a login, a recipient that has a reply of its own is
 // deferred. The copies of the others wait, so that they delay nobody else.
 func (s *Service) handleMigrating(p *plan, e *Envelope) error {
 	for i := range e.Recipients {

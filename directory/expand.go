@@ -52,7 +52,7 @@ func (s *Service) Expand(ctx context.Context, to covey.Address) (Expansion, erro
 }
 
 func (s *Service) expandConfirmed(ctx context.Context, to covey.Address, mode resolveMode) (Expansion, error) {
-	r := resolver{refresh: s.refresher(ctx), mode: mode}
+	r := resolver{refresh: s.refresher(ctx), mode: mode, caller: ctx}
 	x, err := s.expand(r, to)
 	if !errors.Is(err, covey.NotFound) && !errors.Is(err, covey.Denied) || s.isFresh() {
 		return x, err
@@ -194,6 +194,9 @@ func (r *resolver) alias(addr covey.Address, a aliasData, depth int) error {
 
 // addExternal adds an external target of an alias.
 func (r *resolver) addExternal(f Forward) error {
+	if err := r.reserveIfLarge(); err != nil {
+		return err
+	}
 	if r.reached++; !r.visit(f.To.Key()) {
 		return nil
 	}

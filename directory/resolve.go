@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/memory"
 )
 
 // Limits on the expansion of one address.
@@ -17,6 +18,8 @@ const (
 	maxOwners = 100 // accounts that may send as one address; below LevelInbound, also accounts that receive its mail
 
 	stepsPerAccount = 10 // limits the lookups, relative to the limit on accounts
+
+	maxUnreserved = 128 // destinations and aliases above which an expansion reserves memory
 )
 
 // postmaster is the local part for which every domain must accept mail (RFC 5321 section 4.5.1).
@@ -108,7 +111,7 @@ func (s *Service) KnownOwner(id covey.AccountID, from covey.Address) bool {
 // that lost its disk. Such a node must defer mail instead of rejecting the recipient as unknown.
 var ErrNoDomain = covey.Errorf(covey.Unavailable, "no domains are configured yet; add one with `covey domain add`")
 
-// expand resolves an address with r, of which only refresh and mode are set. It does not call
+// expand resolves an address with r, of which only refresh, mode and caller are set. It does not call
 // Confirm.
 func (s *Service) expand(r resolver, to covey.Address) (Expansion, error) {
 	m, domains := s.state.view()
@@ -140,6 +143,7 @@ type resolver struct {
 	proposed      Alias                     // if it has targets, overrides the stored entry for its address
 	refresh       func(covey.Address) error // queries the external source; may be nil
 	strict        bool                      // fail on an alias that is nested too deeply instead of skipping it
+	caller        context.Context           // for memory.Demand; nil if nothing is left to reserve
 
 	found      []Account
 	external   []Forward
@@ -258,6 +262,9 @@ func (r *resolver) exact(to covey.Address, depth int) (hit bool, err error) {
 	if r.steps++; r.steps > maxSteps {
 		return false, covey.Errorf(covey.Limit, "%w", covey.Boundf("the alias expands to more than %d addresses", maxSteps))
 	}
+	if err := r.reserveIfLarge(); err != nil {
+		return false, err
+	}
 	e, a, err := r.lookup(to)
 	switch {
 	case err != nil || e.kind == kindNone:
@@ -298,7 +305,17 @@ func (r *resolver) add(a Account) error {
 		return errTooManyAccounts(r.maxAccounts)
 	}
 	r.found = append(r.found, a)
-	return nil
+	return r.reserveIfLarge()
+}
+
+// reserveIfLarge waits for the caller's memory reservation when the expansion becomes large.
+func (r *resolver) reserveIfLarge() error {
+	if r.caller == nil || len(r.found)+len(r.external)+len(r.seen) <= maxUnreserved {
+		return nil
+	}
+	err := memory.Demand(r.caller)
+	r.caller = nil
+	return err
 }
 
 func errTooManyAccounts(limit int) error {

@@ -21,7 +21,7 @@ import (
 // a ceiling beyond which more memory only adds latency.
 const (
 	connectionsShare = 16 // buffers and stacks of client connections
-	requestsShare    = 11 // IMAP and POP3 downloads, searches, webmail pages
+	requestsShare    = 11 // IMAP and POP3 downloads, searches, webmail pages, members of large lists
 	uploadsShare     = 7  // buffers of incoming messages
 	proposalsShare   = 2  // incoming messages on their way into the log
 	outboundShare    = 3  // messages being sent to other servers

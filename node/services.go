@@ -67,6 +67,7 @@ func (n *Node) startServices(context.Context) error {
 		AbandonedSupported: func() bool { return feature.AbandonedDeliveries.On(e.directory.Level()) },
 		QueueKeepsVerdict:  n.verdicts, RejectSupported: n.rejects, Sent: n.userWrote,
 		Node: n.dataDir.ID, Boot: n.dataDir.Self.Boot, AskNode: n.links.AskAgain,
+		ExpansionMemory: n.memory.requests,
 		Forward: &delivery.ForwardConfig{
 			ClusterLists: n.clusterLists, Hostnames: n.hostnames, Directory: e.directory, Logger: n.cfg.Logger.With("component", "forward"),
 		},

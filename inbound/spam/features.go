@@ -30,6 +30,7 @@ const (
 // words, each in ascending order.
 type Features struct {
 	grams, words []uint32
+	short        bool // see isShort; not stored
 }
 
 // An extractor holds the buffers for computing Features.
@@ -77,8 +78,10 @@ func (s *Sample) features(sum *message.Summary, p purpose) Features {
 		text = x.text[:s.readText(sum.Root, x.text[:], scratch)]
 	}
 	x.addGrams(0, text[:min(len(text), maxGramText)])
+	headerWords := x.words.n
 	x.addWords(0, text)
-	return Features{grams: x.grams.drain(), words: x.words.drain()}
+	short := isShort(text, x.words.n-headerWords)
+	return Features{grams: x.grams.drain(), words: x.words.drain(), short: short}
 }
 
 // isVerdictField reports whether a field is another spam filter's. Imported mail has such fields. They

@@ -163,13 +163,19 @@ func tally(all []vote) reputations {
 	return r
 }
 
+// reported reports whether a sender has a bad reputation.
+func (r reputations) reported(sender senderID) bool {
+	n := r[sender]
+	return n[Spam] >= minVotes && n[Spam] > 2*n[Good]
+}
+
 // judge returns the opinion on a score for an authenticated sender. A reputation needs more than two
 // thirds of the votes, so one account can neither create nor destroy it.
 func (r reputations) judge(sender senderID, score float64) (spam bool, detail string) {
 	switch n := r[sender]; {
 	case n[Good] >= minVotes && n[Good] > 2*n[Spam]:
 		return score > trustedThreshold, fmt.Sprintf("sender trusted by %d accounts, spam above %.2f", n[Good], trustedThreshold)
-	case n[Spam] >= minVotes && n[Spam] > 2*n[Good]:
+	case r.reported(sender):
 		return score >= Threshold, fmt.Sprintf("sender reported by %d accounts, spam from %.2f", n[Spam], Threshold)
 	}
 	return score > authenticatedThreshold, fmt.Sprintf("authenticated sender, spam above %.2f", authenticatedThreshold)

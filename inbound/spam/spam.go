@@ -152,10 +152,17 @@ func (c *scan) Finish(ctx context.Context, v *inbound.Verdict) error {
 		return nil
 	}
 	sum := c.sample.parse()
-	score := st.model.Score(c.sample.features(sum, forScoring))
+	features := c.sample.features(sum, forScoring)
+	score := st.model.Score(features)
 	v.Content = inbound.Content{Source: inbound.ReasonFilter, Spam: score >= Threshold, Score: score}
-	if v.Content.Spam && v.Authenticated {
-		v.Content.Spam, v.Content.Detail = st.senders.judge(senderOf(sum, v.DMARC.Domain), score)
+	if !v.Content.Spam || !v.Authenticated {
+		return nil
+	}
+	sender := senderOf(sum, v.DMARC.Domain)
+	v.Content.Spam, v.Content.Detail = st.senders.judge(sender, score)
+	if v.Content.Spam && !st.senders.reported(sender) && !st.model.hasEvidence(features, score) {
+		v.Content.Spam = false
+		v.Content.Detail = "authenticated sender, too little evidence"
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ var layers = map[string]int{
 	"inbound/auth":                5,
 	"inbound/spam":                5,
 	"inbound/rspamd":              5,
-	"internal/service/clamd":      5,
+	"internal/service/clamd":      6,
 	"replica":                     3,
 	"directory":                   4,
 	"mailbox":                     4,

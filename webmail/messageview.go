@@ -21,6 +21,7 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/webmail/display"
+	"github.com/covey-mail/covey/webmail/unwrap"
 )
 
 // A messageView is the template data for one message of a conversation. An empty URL field means
@@ -328,7 +329,7 @@ func (b *bodyRenderer) load(want display.Want, required bool) (header []byte, er
 	if header, err = o.header(); err != nil {
 		return nil, err
 	}
-	if sum, b.src, err = unwrapAll(sum, o.src); err != nil {
+	if sum, b.src, err = unwrap.ForDisplay(sum, o.src); err != nil {
 		return nil, err
 	}
 	if b.shown = display.Choose(sum, want); b.shown.Header == nil {

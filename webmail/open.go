@@ -34,7 +34,7 @@ func (v *request) open(folder string, uid covey.UID) (*openMessage, error) {
 	return v.unwrap(o, unwrap.Signed)
 }
 
-// An unwrapper is a function such as unwrap.Signed or unwrapAll.
+// An unwrapper is a function such as unwrap.Signed or unwrap.ForDisplay.
 type unwrapper func(*message.Summary, message.Source) (*message.Summary, message.Source, error)
 
 // unwrap unpacks a message's S/MIME or TNEF containers and reserves the memory to process the
@@ -52,15 +52,6 @@ func (v *request) unwrap(o *openMessage, open unwrapper) (*openMessage, error) {
 		return nil, err
 	}
 	return o, nil
-}
-
-// unwrapAll returns a message with all containers unpacked. Pages and downloads must both use it,
-// because attachments are requested by their position in the result.
-func unwrapAll(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {
-	if err := sum.RestoreParts(src); err != nil {
-		return nil, src, err
-	}
-	return unwrap.All(sum, src)
 }
 
 // openRaw is like request.open but does not unwrap the message.
@@ -96,7 +87,7 @@ func (v *request) openUnwrapped() (*openMessage, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.unwrap(o, unwrapAll)
+	return v.unwrap(o, unwrap.ForDisplay)
 }
 
 // messageLink returns the given path with the request's message parameters. The change arguments

@@ -66,6 +66,20 @@ func (s *Spool) Reader() (io.Reader, int64) {
 	return io.MultiReader(io.NewSectionReader(s.file, 0, s.flushed), bytes.NewReader(s.tail)), s.flushed + int64(len(s.tail))
 }
 
+// ReadAt implements io.ReaderAt.
+func (s *Spool) ReadAt(p []byte, off int64) (n int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if off < s.flushed {
+		n, err = s.file.ReadAt(p[:min(int64(len(p)), s.flushed-off)], off)
+		if err != nil || n == len(p) {
+			return n, err
+		}
+	}
+	more, err := bytes.NewReader(s.tail).ReadAt(p[n:], off+int64(n)-s.flushed)
+	return n + more, err
+}
+
 // Close frees the disk space. It is idempotent.
 func (s *Spool) Close() {
 	s.mu.Lock()

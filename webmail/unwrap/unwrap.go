@@ -81,6 +81,16 @@ func All(sum *message.Summary, src message.Source) (*message.Summary, message.So
 	return open(sum, src, func(*message.Part) bool { return true })
 }
 
+// ForDisplay is like All, but first restores in sum the media types and file names that it omitted.
+// Pages and downloads must both use it, because attachments are requested by their position in the
+// result. So must the virus scan, which has to see everything that they offer.
+func ForDisplay(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {
+	if err := sum.RestoreParts(src); err != nil {
+		return nil, src, err
+	}
+	return All(sum, src)
+}
+
 // Signed is the variant of All for replying and forwarding. It removes only an opaque signature
 // around the whole message, so that no attachment is forwarded twice.
 func Signed(sum *message.Summary, src message.Source) (*message.Summary, message.Source, error) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -19,14 +18,17 @@ import (
 	"github.com/covey-mail/covey/internal/virus"
 )
 
-// Timeout limits the scan of one message, including the wait for its turn. It leaves time to deliver
-// the message within the minute that webmail and some mail clients wait.
+// Timeout limits the scan of one message and all its parts, including the wait for its turn. It leaves
+// time to deliver the message within the minute that webmail and some mail clients wait.
 const Timeout = 45 * time.Second
 
 // maxScans limits concurrent requests, and so their buffers. clamd has ten threads by default.
 const maxScans = 8
 
 var errTimeout = fmt.Errorf("clamd gave no result within %v", Timeout)
+
+// A localError is a failure of this node's memory or disk. Config.Pass does not apply to it.
+type localError struct{ error }
 
 // Config configures a Check.
 type Config struct {
@@ -45,6 +47,9 @@ type Check struct {
 	failure atomic.Pointer[error] // see Failure
 	scans   *prometheus.CounterVec
 	seconds prometheus.Histogram
+
+	unwrapping chan struct{} // held, after a slot, by the scan that is opening containers
+	allowance  int64         // expansionAllowance
 }
 
 // The values of the label "result".
@@ -59,7 +64,7 @@ const (
 func NewCheck(cfg Config) *Check {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Check{
-		cfg: cfg, slots: make(chan struct{}, maxScans),
+		cfg: cfg, slots: make(chan struct{}, maxScans), unwrapping: make(chan struct{}, 1), allowance: expansionAllowance,
 		scans: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "covey_inbound_clamd_scans_total", Help: "Messages given to clamd, by result: clean, virus, over_limit or failed.",
 		}, []string{"result"}),
@@ -107,7 +112,7 @@ func (c *Check) Begin(ctx context.Context, e *inbound.Envelope) inbound.Scan {
 	return s
 }
 
-// A scan collects one message, and then makes one request.
+// A scan collects one message, and then makes one request for all of it and one for each part.
 type scan struct {
 	c        *Check
 	envelope *inbound.Envelope
@@ -133,10 +138,12 @@ func (s *scan) Finish(context.Context, *inbound.Verdict) error {
 	if s.err != nil { // Pass does not apply, because clamd is not at fault
 		return covey.Errorf(covey.Unavailable, "spool the message for clamd: %w", s.err)
 	}
-	message, _ := s.message.Reader()
-	err := s.c.scan(s.ctx, message)
+	err := s.run()
 	if s.ctx.Err() != nil {
 		return s.ctx.Err()
+	}
+	if local, ok := errors.AsType[localError](err); ok {
+		return covey.Errorf(covey.Unavailable, "decode the message for clamd: %w", local.error)
 	}
 	result := resultOf(err)
 	s.c.scans.WithLabelValues(result).Inc()
@@ -156,18 +163,22 @@ func (s *scan) Finish(context.Context, *inbound.Verdict) error {
 	return nil
 }
 
-// scan waits for a slot, and then for clamd.
-func (c *Check) scan(ctx context.Context, message io.Reader) error {
-	defer prometheus.NewTimer(c.seconds).ObserveDuration()
-	ctx, cancel := context.WithTimeoutCause(ctx, Timeout, errTimeout)
+// run waits for a slot, and then has clamd scan the raw message and its parts.
+func (s *scan) run() error {
+	defer prometheus.NewTimer(s.c.seconds).ObserveDuration()
+	ctx, cancel := context.WithTimeoutCause(s.ctx, Timeout, errTimeout)
 	defer cancel()
 	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
-		return c.cfg.Client.Scan(ctx, message)
+	case s.c.slots <- struct{}{}:
+		defer func() { <-s.c.slots }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+	raw, size := s.message.Reader()
+	if err := s.c.cfg.Client.Scan(ctx, raw); err != nil {
+		return err
+	}
+	return s.scanParts(ctx, size)
 }
 
 func resultOf(err error) string {

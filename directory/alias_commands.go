@@ -114,7 +114,7 @@ func errNonlocalTarget(t covey.Address) error {
 }
 
 // putAlias stores an alias whose domain exists. Without bindings, its targets are unbound. The alias
-// keeps its senders if it has the option NamedSenders.
+// keeps its senders if it has the option NamedSenders, and its exceptions if it includes everyone.
 func (s *State) putAlias(c Alias, bindings []Binding, isNew bool) error {
 	domain := s.domains[c.Address.Domain].id
 	s.preserveAlias(c.Address)
@@ -123,7 +123,7 @@ func (s *State) putAlias(c Alias, bindings []Binding, isNew bool) error {
 		if err := s.count(c.Address.Domain, 0, 1); err != nil {
 			return err
 		}
-	} else if err := s.db.exec("DELETE FROM alias WHERE domain = ?+0 AND local = ?||'' AND (position >= 0 OR ?)", domain, c.Address.Local, c.Options&NamedSenders == 0); err != nil {
+	} else if err := s.db.clearAlias(domain, c); err != nil {
 		return err
 	}
 	for i, t := range c.Targets {
@@ -138,6 +138,12 @@ func (s *State) putAlias(c Alias, bindings []Binding, isNew bool) error {
 		}
 	}
 	return nil
+}
+
+// clearAlias deletes an alias's targets, and the senders and exceptions that its new form cannot have.
+func (db *database) clearAlias(domain int64, a Alias) error {
+	return db.exec("DELETE FROM alias WHERE domain = ?+0 AND local = ?||'' AND CASE WHEN position >= 0 THEN 1 WHEN position > ?+0 THEN ? ELSE ? END",
+		domain, a.Address.Local, lastException, a.Options&NamedSenders == 0, !a.Everyone())
 }
 
 // RemoveAlias removes an alias.

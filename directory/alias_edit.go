@@ -69,9 +69,17 @@ type EditAlias struct {
 	// as SenderEdit says. Only removing them does not set NamedSenders. Clearing that option deletes them.
 	Senders    []covey.Address
 	SenderEdit AliasEdit
+
+	// Except and ExceptEdit do the same for the accounts that a list of everyone leaves out, but
+	// ReplaceTargets also applies an empty list. They need LevelOffice.
+	Except     []covey.Address
+	ExceptEdit AliasEdit
 }
 
 func (c EditAlias) format() commandFormat {
+	if c.changesExceptions() {
+		return commandFormat{version18, typeEditList}
+	}
 	if len(c.Senders) > 0 || (c.Set|c.Clear)&NamedSenders != 0 {
 		return commandFormat{version17, typeEditList}
 	}
@@ -83,8 +91,11 @@ func (EditAlias) changes() dumpChange { return dumpChange{} }
 func (c EditAlias) encode(b []byte) []byte {
 	b = appendTargets(append(appendAddress(b, c.Address), byte(c.Edit)), c.Targets)
 	b = append(b, byte(c.Set), byte(c.Clear), byte(c.origin))
-	if c.format().version == version17 {
+	if c.format().version >= version17 {
 		b = append(appendTargets(b, c.Senders), byte(c.SenderEdit))
+	}
+	if c.changesExceptions() {
+		b = append(appendTargets(b, c.Except), byte(c.ExceptEdit))
 	}
 	return b
 }
@@ -92,9 +103,17 @@ func (c EditAlias) encode(b []byte) []byte {
 func readEditAlias(r *wire.Reader) EditAlias { return readAliasChange(r, allAliasOptions) }
 
 func readEditList(r *wire.Reader) EditAlias {
+	c := readListChange(r)
+	if c.format().version != version17 {
+		r.Fail("no change of senders")
+	}
+	return c
+}
+
+func readListChange(r *wire.Reader) EditAlias {
 	c := readAliasChange(r, allAliasOptions|NamedSenders)
 	c.Senders, c.SenderEdit = readList(r, 2, MaxSenders, readAddress), AliasEdit(r.Byte())
-	if max(c.Edit, c.SenderEdit) > RemoveTargets || c.origin != FromCovey || c.format().version != version17 {
+	if max(c.Edit, c.SenderEdit) > RemoveTargets || c.origin != FromCovey {
 		r.Fail("invalid change of senders")
 	}
 	return c
@@ -157,21 +176,42 @@ func (c EditAlias) apply(s *State) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(c.Senders) == 0 {
-		return s.putEdited(a, list, current)
+	return c.store(s, a, list, current)
+}
+
+// store writes an alias with its targets, senders and exceptions, unless one of them is rejected.
+func (c EditAlias) store(s *State, a Alias, targets []reference, current row) (_ any, err error) {
+	var senders, except []reference
+	var rejection error
+	if len(c.Senders) > 0 {
+		senders, rejection, err = c.editSenders(s, current.senders)
+		if rejection != nil || err != nil {
+			return rejection, err
+		}
 	}
-	senders, rejection, err := c.editSenders(s, current.senders)
-	if rejection != nil || err != nil {
+	if c.changesExceptions() {
+		except, rejection, err = c.editExceptions(s, current.except)
+		if rejection != nil || err != nil {
+			return rejection, err
+		}
+	}
+	if rejection, err := s.putEdited(a, targets, current); rejection != nil || err != nil {
 		return rejection, err
 	}
-	if rejection, err := s.putEdited(a, list, current); rejection != nil || err != nil || a.Options&NamedSenders == 0 {
-		return rejection, err
+	if len(c.Senders) > 0 && a.Options&NamedSenders != 0 {
+		if err := s.putSenders(a.Address, senders); err != nil {
+			return nil, err
+		}
 	}
-	return nil, s.putSenders(a.Address, senders)
+	if c.changesExceptions() && a.Everyone() {
+		return nil, putExceptions(s, a.Address, except)
+	}
+	return nil, nil
 }
 
 // EditAlias creates or changes an alias; see the EditAlias command. It returns Limit in the same
-// cases as AddAlias.
+// cases as AddAlias. In a list of everyone, removing an account of the domain makes it an exception,
+// and adding it again ends that exception.
 func (s *Service) EditAlias(ctx context.Context, c EditAlias) error {
 	if len(c.Targets) > maxListTargets {
 		return errTooManyTargets(c.Address)
@@ -179,7 +219,7 @@ func (s *Service) EditAlias(ctx context.Context, c EditAlias) error {
 	if len(c.Senders) > MaxSenders {
 		return errTooManySenders(c.Address)
 	}
-	if max(c.Edit, c.SenderEdit) > RemoveTargets || (c.Set|c.Clear)&^(List|restricted) != 0 {
+	if max(c.Edit, c.SenderEdit, c.ExceptEdit) > RemoveTargets || (c.Set|c.Clear)&^(List|restricted) != 0 {
 		return covey.Errorf(covey.Invalid, "invalid change to alias %s", aliasName(c.Address))
 	}
 	c.Address, c.Targets = s.state.canonical(c.Address), slices.Clone(c.Targets)
@@ -193,6 +233,17 @@ func (s *Service) EditAlias(ctx context.Context, c EditAlias) error {
 		if c.Senders[i] = s.state.canonical(addr); c.SenderEdit != RemoveTargets {
 			s.prefetch(ctx, c.Senders[i])
 		}
+	}
+	if c.changesExceptions() && !feature.ListExceptions.On(s.Level()) {
+		return feature.ListExceptions.Err()
+	}
+	if len(c.Except) > maxExceptions {
+		return errTooManyExceptions(c.Address)
+	}
+	c.Except = slices.Clone(c.Except)
+	for i, addr := range c.Except {
+		c.Except[i] = s.state.canonical(addr)
+		s.prefetch(ctx, c.Except[i])
 	}
 	if !feature.Lists.On(s.Level()) {
 		if len(c.Senders) > 0 || c.Set&NamedSenders != 0 || (Alias{Address: c.Address, Targets: c.Targets}).Everyone() {
@@ -211,6 +262,13 @@ func (s *Service) EditAlias(ctx context.Context, c EditAlias) error {
 	}
 	all, old := s.aliasBeforeEdit(c.Address)
 	states, _ := s.AliasTargets(c.Address) // none if the alias does not exist
+	if all.Everyone() {
+		var err error
+		c, err = c.withImpliedExceptions(ctx, s, states)
+		if err != nil {
+			return err
+		}
+	}
 	proposed, err := c.applyTo(all, states)
 	if err != nil {
 		return err
@@ -295,6 +353,9 @@ func (c EditAlias) applyTo(old Alias, states []Target) (Alias, error) {
 		if a.Options |= List; !old.Everyone() {
 			a.Options |= MembersOnly &^ c.Clear
 		}
+	}
+	if len(c.Except) > 0 && !everyone {
+		return a, covey.Errorf(covey.Invalid, "alias %s is not a list of everyone, so it cannot have exceptions", name)
 	}
 	wholeDomain := func(t covey.Address) bool { return t.Local == "" && !(everyone && isEveryone(a.Address, t)) }
 	switch {

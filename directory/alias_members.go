@@ -11,7 +11,7 @@ import (
 // domain.
 type Member struct {
 	Target
-	Automatic bool // it is one of everyone, so removing its address would not take it off the list
+	Automatic bool // it is one of everyone, so removing it makes it an exception
 }
 
 // AliasMembers returns the members of an alias, sorted by address and without repeating one. Other
@@ -32,7 +32,15 @@ func (s *Service) AliasMembers(alias covey.Address) ([]Member, error) {
 			return nil, err
 		}
 	}
+	_, stored, err := s.state.lookupAlias(s.state.canonical(alias))
+	if err != nil {
+		return nil, err
+	}
+	excepted := bindingSet(stored.except)
 	for _, a := range everyone {
+		if excepted[bindingOf(a)] {
+			continue
+		}
 		if i, ok := listed[a.ID]; ok && !list[i].Missing {
 			list[i].Automatic = true
 		} else {

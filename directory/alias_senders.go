@@ -59,14 +59,19 @@ func errTooManySenders(alias covey.Address) error {
 
 // putSenders replaces the named senders of an alias that exists and is managed by Covey.
 func (s *State) putSenders(alias covey.Address, list []reference) error {
+	return putAliasRows(s, alias, list, lastException+1, -1)
+}
+
+// putAliasRows replaces an alias's rows in a range of negative positions. The list ends at last.
+func putAliasRows(s *State, alias covey.Address, list []reference, first, last int64) error {
 	domain := s.domains[alias.Domain].id
 	s.preserveAlias(alias)
 	s.publishEntry(alias, entry{kind: kindAlias})
-	if err := s.db.exec("DELETE FROM alias WHERE domain = ?+0 AND local = ?||'' AND position < 0", domain, alias.Local); err != nil {
+	if err := s.db.exec("DELETE FROM alias WHERE domain = ?+0 AND local = ?||'' AND position BETWEEN ?+0 AND ?+0", domain, alias.Local, first, last); err != nil {
 		return err
 	}
 	for i, r := range list {
-		err := s.db.exec("INSERT INTO alias VALUES (?, ?, ?, ?, ?, 0, 0, ?, ?, ?)", domain, alias.Local, int64(i-len(list)), r.to.Local, r.to.Domain,
+		err := s.db.exec("INSERT INTO alias VALUES (?, ?, ?, ?, ?, 0, 0, ?, ?, ?)", domain, alias.Local, last+1+int64(i-len(list)), r.to.Local, r.to.Domain,
 			int64(r.Kind), int64(r.Account), r.Created)
 		if err != nil {
 			return err
@@ -96,8 +101,8 @@ func (s *State) dropSender(a Account) error {
 
 func (db *database) aliasesWithSender(a Account) (list []covey.Address, err error) {
 	err = db.query(`SELECT local, (SELECT name FROM domain WHERE id = alias.domain) FROM alias
-		WHERE origin = 0 AND binding = 1 AND account = ?+0 AND account_created = ?+0 AND position < 0`,
-		[]any{int64(a.ID), a.Created.Unix()}, func(q *sqlite.Stmt) error {
+		WHERE origin = 0 AND binding = 1 AND account = ?+0 AND account_created = ?+0 AND position < 0 AND position > ?+0`,
+		[]any{int64(a.ID), a.Created.Unix(), lastException}, func(q *sqlite.Stmt) error {
 			list = append(list, covey.Address{Local: q.ColumnText(0), Domain: q.ColumnText(1)})
 			return nil
 		})
@@ -153,7 +158,7 @@ func (s *Service) CheckAuthor(ctx context.Context, alias covey.Address, id covey
 	return err
 }
 
-// A DumpedSender is a named sender of an alias.
+// A DumpedSender is a named sender of an alias, or an exception to a list of everyone.
 type DumpedSender struct {
 	Address DumpedAddress `json:"address"`
 	Binding Binding       `json:"binding"`
@@ -165,7 +170,11 @@ func (a *DumpedAlias) addSender(r reference) {
 
 // needsLevelPeople reports whether older nodes would deliver the alias's mail differently.
 func (a DumpedAlias) needsLevelPeople() bool {
-	return a.Options&NamedSenders != 0 || a.Origin == FromCovey && slices.ContainsFunc(a.Targets, func(t DumpedAddress) bool {
+	return a.Options&NamedSenders != 0 || a.everyone()
+}
+
+func (a DumpedAlias) everyone() bool {
+	return a.Origin == FromCovey && slices.ContainsFunc(a.Targets, func(t DumpedAddress) bool {
 		return isEveryone(a.Address.Address(), t.Address())
 	})
 }
@@ -173,20 +182,46 @@ func (a DumpedAlias) needsLevelPeople() bool {
 // loadList is like loadAliases for one alias that needs LevelPeople.
 type loadList struct{ Alias DumpedAlias }
 
-func (loadList) format() commandFormat { return commandFormat{version17, typeLoadList} }
+func (c loadList) format() commandFormat {
+	if len(c.Alias.Except) > 0 {
+		return commandFormat{version18, typeLoadList}
+	}
+	return commandFormat{version17, typeLoadList}
+}
 
 func (loadList) changes() dumpChange { return dumpChange{} }
 
 func (c loadList) encode(b []byte) []byte {
-	return wire.AppendList(appendBoundAlias(b, c.Alias), c.Alias.Senders, func(b []byte, s DumpedSender) []byte {
-		return appendBinding(appendDumpedAddress(b, s.Address), s.Binding)
-	})
+	b = wire.AppendList(appendBoundAlias(b, c.Alias), c.Alias.Senders, appendDumpedSender)
+	if len(c.Alias.Except) > 0 {
+		b = wire.AppendList(b, c.Alias.Except, appendDumpedSender)
+	}
+	return b
+}
+
+func appendDumpedSender(b []byte, s DumpedSender) []byte {
+	return appendBinding(appendDumpedAddress(b, s.Address), s.Binding)
+}
+
+func readDumpedSender(r *wire.Reader) DumpedSender {
+	s := DumpedSender{readDumpedAddress(r), readBinding(r)}
+	if s.Binding.Kind != toAccount {
+		r.Fail("not an account")
+	}
+	return s
+}
+
+func dumpedReferences(dumped []DumpedSender) (list []reference) {
+	for _, s := range dumped {
+		list = append(list, reference{s.Address.Address(), s.Binding})
+	}
+	return list
 }
 
 func readLoadList(r *wire.Reader) loadList {
 	a := readBoundAlias(r, allAliasOptions|NamedSenders)
-	a.Senders = readList(r, 5, MaxSenders, func(r *wire.Reader) DumpedSender { return DumpedSender{readDumpedAddress(r), readBinding(r)} })
-	if len(a.Senders) > 0 && a.Options&NamedSenders == 0 || slices.ContainsFunc(a.Senders, func(s DumpedSender) bool { return s.Binding.Kind != toAccount }) {
+	a.Senders = readList(r, 5, MaxSenders, readDumpedSender)
+	if len(a.Senders) > 0 && a.Options&NamedSenders == 0 {
 		r.Fail("invalid senders")
 	}
 	return loadList{a}

@@ -121,6 +121,7 @@ type DumpedAlias struct {
 	Bindings []Binding `json:"bindings,omitempty"` // one per target, or none if the targets are unbound
 
 	Senders []DumpedSender `json:"senders,omitempty"`
+	Except  []DumpedSender `json:"except,omitempty"`
 }
 
 func (a *DumpedAlias) addTarget(r reference) {

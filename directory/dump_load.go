@@ -409,14 +409,13 @@ func (s *State) loadAlias(a DumpedAlias) (any, error) {
 	case current.account != nil:
 		return covey.Errorf(covey.Exists, "%s is an account and cannot also be an alias", alias.Address), nil
 	}
-	if err := s.putAlias(alias, a.Bindings, true); err != nil || len(a.Senders) == 0 {
+	if err := s.putAlias(alias, a.Bindings, true); err != nil || len(a.Senders)+len(a.Except) == 0 {
 		return nil, err
 	}
-	var senders []reference
-	for _, sender := range a.Senders {
-		senders = append(senders, reference{sender.Address.Address(), sender.Binding})
+	if err := s.putSenders(alias.Address, dumpedReferences(a.Senders)); err != nil {
+		return nil, err
 	}
-	return nil, s.putSenders(alias.Address, senders)
+	return nil, putExceptions(s, alias.Address, dumpedReferences(a.Except))
 }
 
 // adminPages returns the commands that load the roles, tokens and audit entries of a dump page.

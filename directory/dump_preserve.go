@@ -76,6 +76,9 @@ func (s *State) preserveAlias(addr covey.Address) {
 		for _, r := range current.senders {
 			old.addSender(r)
 		}
+		for _, r := range current.except {
+			old.addException(r)
+		}
 		if d.oldAliases[key] = nil; old.Targets != nil {
 			d.oldAliases[key] = &old
 		}

@@ -278,6 +278,10 @@ func (d *dumper) readAliases(page *Dump) (more bool, err error) {
 			}
 			targets++
 			a, r := aliases[last], reference{covey.Address{Local: q.ColumnText(2), Domain: q.ColumnText(3)}, scanBinding(q, 6)}
+			if q.ColumnInt64(9) <= lastException {
+				a.addException(r)
+				return nil
+			}
 			if q.ColumnInt64(9) < 0 {
 				a.addSender(r)
 				return nil

@@ -29,6 +29,32 @@ func (s *Service) ListsOfEveryone(domain string) ([]covey.Address, error) {
 	return slices.DeleteFunc(list, func(a covey.Address) bool { return a.Local == "" }), err
 }
 
+// AutomaticLists is like ListsOfEveryone for an account's domain, but omits the aliases that do not
+// reach the account because it is an exception.
+func (s *Service) AutomaticLists(a Account) (list []covey.Address, _ error) {
+	candidates, err := s.ListsOfEveryone(a.Address.Domain)
+	if err != nil {
+		return nil, err
+	}
+	for _, addr := range candidates {
+		_, alias, err := s.state.lookupAlias(addr)
+		if err != nil {
+			return nil, err
+		}
+		direct := slices.Contains(alias.targets, covey.Address{Domain: a.Address.Domain})
+		if !direct || bindingSet(alias.except)[bindingOf(a)] {
+			continue
+		}
+		outer, err := s.LeadingTo(addr)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, addr)
+		list = append(list, outer...)
+	}
+	return slices.DeleteFunc(candidates, func(addr covey.Address) bool { return !slices.Contains(list, addr) }), nil
+}
+
 // enabledAccounts returns the accounts of a domain that are not disabled. It stops at one more than
 // MaxMembers. The slice is shared and must not be modified.
 func (s *State) enabledAccounts(domain string) ([]Account, error) {
@@ -58,9 +84,9 @@ func (s *State) enabledAccounts(domain string) ([]Account, error) {
 	return list, nil
 }
 
-// everyone expands all enabled accounts of a domain. It does not query the external source, which
-// would take one query per account and message.
-func (r *resolver) everyone(domain string, depth int) error {
+// everyone expands the enabled accounts of a domain, apart from the exceptions. It does not query the
+// external source, which would take one query per account and message.
+func (r *resolver) everyone(domain string, except []reference, depth int) error {
 	list, err := r.state.enabledAccounts(domain)
 	if err != nil {
 		return err
@@ -68,7 +94,11 @@ func (r *resolver) everyone(domain string, depth int) error {
 	if len(list) > MaxMembers { // the list is incomplete, even if forwarding reduces it to fewer mailboxes
 		return errTooManyAccounts(MaxMembers)
 	}
+	excepted := bindingSet(except)
 	for _, a := range list {
+		if excepted[bindingOf(a)] {
+			continue
+		}
 		if err := r.account(a, depth); err != nil {
 			return err
 		}

@@ -179,7 +179,7 @@ func (r *resolver) alias(addr covey.Address, a aliasData, depth int) error {
 		key := r.state.canonical(t)
 		switch _, local := r.state.domain(key.Domain); {
 		case isEveryone(addr, key) && a.origin == FromCovey:
-			err = r.everyone(addr.Domain, depth+1)
+			err = r.everyone(addr.Domain, a.except, depth+1)
 		case local:
 			_, err = r.address(key, depth+1)
 		case a.options&hasExternal != 0 || a.origin == FromOutside && r.forwardSynced || addr == r.proposed.Address:

@@ -173,6 +173,9 @@ func (c Withdraw) apply(s *State) (any, error) {
 	if err := s.dropSender(current.account.Account); err != nil {
 		return nil, err
 	}
+	if err := dropExceptions(s, current.account.Account); err != nil {
+		return nil, err
+	}
 	withdrawn := *current.account
 	withdrawn.Hash, withdrawn.Verifier, withdrawn.Disabled, withdrawn.Origin = "", "", true, Withdrawn
 	return nil, s.replaceAccount(*current.account, withdrawn)

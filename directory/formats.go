@@ -29,6 +29,7 @@ const (
 	version15 = 15 // controls of accounts
 	version16 = 16 // standbys
 	version17 = 17 // invitations and lists
+	version18 = 18 // exceptions to lists of everyone
 
 	newestVersion = byte(len(versionFeatures) - 1)
 )
@@ -51,6 +52,7 @@ var versionFeatures = [...]feature.Feature{
 	version15: feature.SendLimits,
 	version16: feature.Standbys,
 	version17: feature.Invitations,
+	version18: feature.ListExceptions,
 }
 
 // Command types. They are stored in the log, so a combination of version and type is never reassigned.
@@ -215,6 +217,8 @@ var decoders = map[commandFormat]decoder{
 	{version17, typeCancelInvitation}:    decoderOf(readCancelInvitation),
 	{version17, typeEditList}:            decoderOf(readEditList),
 	{version17, typeLoadList}:            decoderOf(readLoadList),
+	{version18, typeEditList}:            decoderOf(readEditExceptions),
+	{version18, typeLoadList}:            decoderOf(readLoadExceptions),
 }
 
 // Encode returns the form in which c is replicated and logged.

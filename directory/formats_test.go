@@ -9,7 +9,8 @@ import (
 )
 
 func allSamples() []Command {
-	return slices.Concat(samples(), recoverySamples(), growSamples(), adminSamples(), consoleSamples(), shareSamples(), referenceSamples(), creatorSamples(), standbySamples(), listSamples(), invitationSamples())
+	return slices.Concat(samples(), recoverySamples(), growSamples(), adminSamples(), consoleSamples(), shareSamples(), referenceSamples(), creatorSamples(), standbySamples(), listSamples(), invitationSamples(),
+		exceptionSamples(), creatorIDSamples())
 }
 
 // A command that an older node cannot decode would stop that node's replica.

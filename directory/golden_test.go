@@ -39,6 +39,8 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-share.golden":     shareSamples(),
 		"commands-reference.golden": referenceSamples(),
 		"commands-list.golden":      listSamples(),
+		"commands-exception.golden": exceptionSamples(),
+		"commands-creatorid.golden": creatorIDSamples(),
 		"commands-standby.golden":   standbySamples(),
 		"commands-creator.golden":   creatorSamples(),
 		"commands-invite.golden":    invitationSamples(),

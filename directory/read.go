@@ -57,6 +57,10 @@ func (s *State) read(addr covey.Address) (row, error) {
 	err = s.db.query("SELECT target_local, target_domain, origin, options, "+bindingColumns+", position FROM alias WHERE domain = ?+0 AND local = ?||'' ORDER BY position",
 		[]any{d.id, addr.Local}, func(q *sqlite.Stmt) error {
 			to := covey.Address{Local: q.ColumnText(0), Domain: q.ColumnText(1)}
+			if q.ColumnInt64(7) <= lastException {
+				r.except = append(r.except, reference{to, scanBinding(q, 4)})
+				return nil
+			}
 			if q.ColumnInt64(7) < 0 {
 				r.senders = append(r.senders, reference{to, scanBinding(q, 4)})
 				return nil

@@ -111,6 +111,7 @@ type aliasData struct {
 	targets  []covey.Address // shared; must not be modified
 	bindings []Binding       // of the targets; shared
 	senders  []reference     // shared
+	except   []reference     // shared
 	options  AliasOptions
 	origin   Origin
 }
@@ -167,12 +168,13 @@ type row struct {
 	targets      []covey.Address // immutable once read
 	bindings     []Binding       // of the targets
 	senders      []reference     // see NamedSenders
+	except       []reference     // see EditAlias.Except
 	aliasOrigin  Origin
 	aliasOptions AliasOptions
 }
 
 func (r row) alias() aliasData {
-	return aliasData{r.targets, r.bindings, r.senders, r.aliasOptions, r.aliasOrigin}
+	return aliasData{r.targets, r.bindings, r.senders, r.except, r.aliasOptions, r.aliasOrigin}
 }
 
 func (r row) references() []reference { return references(r.targets, r.bindings) }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,6 +32,10 @@ type Token struct {
 
 	// Creator is zero for a token that was created below LevelOwners; see Service.AuditedCreators.
 	Creator Creator `json:"creator,omitzero"`
+
+	// CreatorID is the account that created the token. It is 0 if the creator was not an account, or
+	// if the token was created below LevelOffice.
+	CreatorID covey.AccountID `json:"creator_id,omitempty"`
 }
 
 // A Creator is the caller who created a token, as in AuditEntry.
@@ -92,13 +97,35 @@ func readToken(r *wire.Reader) Token {
 
 func (t Token) hasCreator() bool { return t.Creator != Creator{} }
 
+// Commands and the database store CreatorID at the end of Creator.Via, as in "console id:42". A column
+// of its own would make older nodes reject snapshots during an upgrade.
+const creatorIDSeparator = " id:"
+
+func (t Token) storedVia() string {
+	if t.CreatorID == 0 {
+		return t.Creator.Via
+	}
+	return t.Creator.Via + creatorIDSeparator + strconv.FormatUint(uint64(t.CreatorID), 10)
+}
+
+// setCreator is the inverse of storedVia.
+func (t *Token) setCreator(who, storedVia string) {
+	t.Creator = Creator{who, storedVia}
+	via, digits, _ := strings.Cut(storedVia, creatorIDSeparator)
+	id, err := strconv.ParseUint(digits, 10, 63)
+	if err == nil && via != "" && digits[0] != '0' { // anything else would not encode to the same bytes
+		t.Creator.Via = via
+		t.CreatorID = covey.AccountID(id)
+	}
+}
+
 func appendTokenBy(b []byte, t Token) []byte {
-	return wire.AppendBytes(wire.AppendBytes(appendToken(b, t), t.Creator.Who), t.Creator.Via)
+	return wire.AppendBytes(wire.AppendBytes(appendToken(b, t), t.Creator.Who), t.storedVia())
 }
 
 func readTokenBy(r *wire.Reader) Token {
 	t := readToken(r)
-	t.Creator = Creator{readText(r, MaxAuditField), readText(r, MaxAuditField)}
+	t.setCreator(readText(r, MaxAuditField), readText(r, MaxAuditField))
 	return t
 }
 
@@ -145,7 +172,7 @@ func (s *Service) AddToken(ctx context.Context, t Token) (_ Token, err error) {
 		return t, covey.Errorf(covey.Invalid, "invalid token name %.64q: use up to %d letters, digits, dots, hyphens and underscores", t.Name, MaxTokenName)
 	case t.Role == NoRole || len(t.Hash) != sha256.Size:
 		return t, covey.Errorf(covey.Invalid, "a token needs a role and a hash")
-	case max(len(t.Creator.Who), len(t.Creator.Via)) > MaxAuditField:
+	case max(len(t.Creator.Who), len(t.storedVia())) > MaxAuditField:
 		return t, covey.Errorf(covey.Invalid, "the name of the token's creator is longer than %d bytes", MaxAuditField)
 	case t.Expired(t.Created):
 		return t, covey.Errorf(covey.Invalid, "the token would already have expired")
@@ -155,6 +182,9 @@ func (s *Service) AddToken(ctx context.Context, t Token) (_ Token, err error) {
 	}
 	if !feature.TokenCreators.On(s.Level()) {
 		t.Creator = Creator{}
+	}
+	if !feature.TokenCreatorIDs.On(s.Level()) {
+		t.CreatorID = 0
 	}
 	return t, s.submit(ctx, AddToken{t})
 }
@@ -190,13 +220,13 @@ func errNoSuchToken(name string) error {
 
 func (db *database) putToken(t Token) error {
 	return db.exec("REPLACE INTO token VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
-		t.Name, int64(t.Role), strings.Join(t.Domains, " "), t.Hash, t.Created.Unix(), t.Expires.Unix(), t.Creator.Who, t.Creator.Via)
+		t.Name, int64(t.Role), strings.Join(t.Domains, " "), t.Hash, t.Created.Unix(), t.Expires.Unix(), t.Creator.Who, t.storedVia())
 }
 
 func (db *database) loadTokens(into map[string]Token) error {
 	return db.query("SELECT name, role, domains, hash, created, expires, creator, creator_via FROM token", nil, func(q *sqlite.Stmt) error {
 		t := Token{Name: q.ColumnText(0), Grant: scanGrant(q), Hash: columnBytes(q, 3), Created: unixTime(q.ColumnInt64(4)), Expires: unixTime(q.ColumnInt64(5))}
-		t.Creator = Creator{q.ColumnText(6), q.ColumnText(7)}
+		t.setCreator(q.ColumnText(6), q.ColumnText(7))
 		into[t.Name] = t
 		return nil
 	})

@@ -25,3 +25,24 @@ func TestTokenIsCreatedDuringUpgrade(t *testing.T) {
 		t.Errorf("the token is %+v, %v", got, err)
 	}
 }
+
+func creatorIDSamples() []Command {
+	add := creatorSamples()[0].(AddToken)
+	add.CreatorID = 300
+	return []Command{add}
+}
+
+func TestTokenKeepsItsCreatorID(t *testing.T) {
+	token := Token{Name: "ci", Grant: Grant{Role: Operator}, Hash: sampleToken.Hash, Creator: Creator{"ann@a.example", "console"}, CreatorID: 7}
+	for level, want := range map[uint32]int{LevelOffice - 1: 0, LevelOffice: 7} {
+		from := newLocal(t, 1, level)
+		if _, err := from.AddToken(t.Context(), token); err != nil {
+			t.Fatal(err)
+		}
+		to := newLocal(t, 1, Level)
+		to.load(from.pages(nil))
+		if got, _ := to.Token("ci"); got.Creator != token.Creator || int(got.CreatorID) != want {
+			t.Errorf("level %d: the restored token is %+v", level, got)
+		}
+	}
+}

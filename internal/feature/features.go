@@ -98,6 +98,9 @@ var (
 	FiltersPerAddress = Feature{level: LevelOffice, name: "filters that run for each address of an account"}
 	WiderHolds        = Feature{level: LevelOffice, name: "holds on queued forwards and on the mail of delegates"}
 
+	ListExceptions  = Feature{level: LevelOffice, name: "exceptions to lists of everyone"}
+	TokenCreatorIDs = Feature{level: LevelOffice, name: "the account IDs of token creators"}
+
 	Lineage        = Feature{level: LevelLineage, name: "the comparison of node histories"}
 	PooledSessions = Feature{level: LevelPooledSessions, name: "pooled connections for relayed sessions"}
 )

@@ -65,6 +65,8 @@ type Token struct {
 	// older version whose audit entry has expired.
 	CreatedBy  string `json:"created_by,omitempty"`
 	CreatedVia string `json:"created_via,omitempty"`
+
+	CreatorID covey.AccountID `json:"creator_id,omitempty"` // as in directory.Token
 }
 
 // A NewToken is a token that was just created. The secret cannot be retrieved again.

@@ -150,11 +150,12 @@ func (s *Server) CreateToken(ctx context.Context, r admin.TokenRequest) (admin.N
 	caller := CallerOf(ctx)
 	creator := directory.Creator{Who: clip(caller.Name, directory.MaxAuditField), Via: string(caller.Via)}
 	t, err := s.cfg.Directory.AddToken(ctx, directory.Token{
-		Name:    r.Name,
-		Grant:   g,
-		Hash:    hash,
-		Expires: r.Expires,
-		Creator: creator,
+		Name:      r.Name,
+		Grant:     g,
+		Hash:      hash,
+		Expires:   r.Expires,
+		Creator:   creator,
+		CreatorID: caller.Account,
 	})
 	if err != nil {
 		return admin.NewToken{}, err
@@ -197,6 +198,7 @@ func describeToken(t directory.Token) admin.Token {
 		Expired:    t.Expired(time.Now()),
 		CreatedBy:  t.Creator.Who,
 		CreatedVia: t.Creator.Via,
+		CreatorID:  t.CreatorID,
 	}
 }
 

@@ -19,8 +19,6 @@ const (
 
 	auditWindow = 30 * 24 * time.Hour // how far back the audit log is searched; the login history is as long
 	auditBatch  = 200                 // entries per read; a read blocks changes to the directory
-
-	viaConsole = "console" // admin.Token.CreatedVia if an account created the token
 )
 
 // Review returns an account's recent logins and the settings that a thief could have changed. It changes
@@ -94,13 +92,6 @@ func (s *Service) settings(ctx context.Context, c directory.Credentials) (list [
 	}
 	stored, err := s.callLeader(ctx, c.Account, request{})
 	return append(list, stored...), cmp.Or(passwordsErr, err)
-}
-
-// CreatedTokens returns the API tokens that an account has created. A token records only its creator's address.
-func (s *Service) CreatedTokens(ctx context.Context, a directory.Account) []admin.Token {
-	return slices.DeleteFunc(s.cfg.Tokens(ctx), func(t admin.Token) bool {
-		return t.CreatedVia != viaConsole || t.CreatedBy != a.Address.String() || t.Created.Before(a.Created)
-	})
 }
 
 // auditedTimes returns when an account was last linked to each subject and shared with each delegate, as

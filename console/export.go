@@ -37,11 +37,11 @@ func (v *request) exportAliases() error {
 		}
 		return list, list[len(list)-1].Address, err
 	}
-	header := []string{"address", "targets", "list", "members_only", "named_senders", "senders"}
+	header := []string{"address", "targets", "list", "members_only", "named_senders", "senders", "except"}
 	return exportCSV(v, read, "aliases.csv", header, func(a admin.Alias) []string {
 		return []string{
 			a.Address, strings.Join(a.Targets, " "), strconv.FormatBool(isTrue(a.List)), strconv.FormatBool(isTrue(a.MembersOnly)),
-			strconv.FormatBool(isTrue(a.NamedSenders)), strings.Join(a.Senders, " "),
+			strconv.FormatBool(isTrue(a.NamedSenders)), strings.Join(a.Senders, " "), strings.Join(a.Except, " "),
 		}
 	})
 }

@@ -35,6 +35,19 @@ func TestConsoleManagesLists(t *testing.T) {
 	u.post("/aliases/members/remove"+all+"&member=zoe@example.ogr").expect(200, "2 members", "!may have meant")
 }
 
+func TestConsoleManagesExceptions(t *testing.T) {
+	t.Parallel()
+	n, u := withConsole(t)
+	const all = "?address=all@example.org"
+	call(t, n, ops.AliasAdd, admin.Alias{Address: "all@example.org", Everyone: new(true)})
+	u.logIn("alice").get("/aliases/show"+all).expect(200, "Remove "+bobAddr, "!Exceptions")
+	u.post("/aliases/members/remove"+all+"&member="+bobAddr).expect(200, "1 member<", "Add back "+bobAddr)
+	u.post("/aliases/edit"+all, "version", u.hidden("version")).expect(200, "Add back "+bobAddr)
+	u.get("/accounts/leave?address="+bobAddr).expect(200, "!all@example.org")
+	u.post("/aliases/members/add"+all, "members", bobAddr).expect(200, "2 members", "!Exceptions")
+	u.get("/accounts/leave?address="+bobAddr).expect(200, "all@example.org")
+}
+
 // senderCases returns the cases of TestRoles for an operation on named senders.
 func (f *tenants) senderCases(deniedAliases, deniedSenders []string) []roleCase {
 	ofAlias := func(s string) admin.SendersRequest {

@@ -100,7 +100,9 @@ func aliasRows(list []admin.Alias) [][]string {
 		if more := len(a.Targets) - len(names); more > 0 {
 			targets += fmt.Sprintf(" (%d more: see `covey alias members list`)", more)
 		}
-		if a.Everyone != nil {
+		if len(a.Except) > 0 {
+			targets += " (everyone in the domain, with " + plural(len(a.Except), "exception") + ")"
+		} else if a.Everyone != nil {
 			targets += " (everyone in the domain)"
 		}
 		if a.NamedSenders != nil {

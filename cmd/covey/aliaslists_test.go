@@ -30,3 +30,44 @@ func TestListOfEveryoneWithNamedSenders(t *testing.T) {
 		}
 	}
 }
+
+func TestListOfEveryoneWithExceptions(t *testing.T) {
+	f := newApplyFixture(t)
+	const all, support = "all@example.org", "support@example.org"
+	const file = applyBase + `[[account]]
+address = "support@example.org"
+[[alias]]
+address = "all@example.org"
+targets = ["@example.org"]
+`
+	expectExcepted := func(want bool) {
+		t.Helper()
+		shown := f.run("alias", "show", all)
+		members := f.run("alias", "members", "list", all, "--expand")
+		if strings.Contains(shown, "except "+support) != want || strings.Contains(members, support) == want {
+			t.Errorf("want an exception: %v; got\n%s%s", want, shown, members)
+		}
+	}
+	f.converge(file + `except = ["Support@example.org"]`)
+	f.converge(file)
+	expectExcepted(true)
+	wantText(t, f.converge(file+`except = []`), "drop exceptions "+support)
+	expectExcepted(false)
+	f.run("alias", "members", "remove", all, support)
+	expectExcepted(true)
+	f.run("alias", "set", all, "--no-except")
+	expectExcepted(false)
+	f.run("alias", "set", all, "--except", support)
+	expectExcepted(true)
+	wantText(t, f.run("alias", "set", all, "@example.org", support), "still reaches")
+
+	invalid := file + `except = ["nobody@example.org"]
+[[account]]
+address = "info-*@example.org"
+[[alias]]
+address = "shop%@example.org"
+targets = ["admin@example.org"]
+`
+	r := covey(t, "", "apply", f.write("setup.toml", invalid), "--dry-run", "--data", f.data)
+	wantText(t, r.err, "nobody@example.org is not an account", "info-*@example.org looks like", "shop%@example.org looks like")
+}

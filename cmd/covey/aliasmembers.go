@@ -15,7 +15,7 @@ import (
 
 type aliasMembersCmd struct {
 	Add    aliasMembersAddCmd    `cmd:"" help:"Add targets to an alias."`
-	Remove aliasMembersRemoveCmd `cmd:"" help:"Remove targets from an alias."`
+	Remove aliasMembersRemoveCmd `cmd:"" help:"Remove targets from an alias, or leave accounts out of a list of everyone."`
 	List   aliasMembersListCmd   `cmd:"" help:"List the targets of an alias, one per line."`
 }
 
@@ -36,8 +36,18 @@ type aliasOptions struct {
 
 	Everyone   bool   `help:"Include every account of the alias's domain that is not disabled, up to 10,000. This adds the target @DOMAIN, and implies --list and, by default, --members-only." xor:"everyone"`
 	NoEveryone bool   `help:"Stop including every account of the domain." xor:"everyone"`
+	Except     string `help:"Leave these accounts out of a list of everyone, separated by commas. They replace the current exceptions." placeholder:"ADDRESSES" xor:"except"`
+	NoExcept   bool   `help:"Stop leaving accounts out of a list of everyone." xor:"except"`
 	Senders    string `help:"Accept mail only from these accounts, separated by commas. They replace the current named senders." placeholder:"ADDRESSES" xor:"senders"`
 	NoSenders  bool   `help:"Stop limiting the alias to named senders." xor:"senders"`
+}
+
+// exceptions returns the value for admin.Alias.Except.
+func (o aliasOptions) exceptions() []string {
+	if o.Except == "" && !o.NoExcept {
+		return nil
+	}
+	return append([]string{}, splitTargets([]string{o.Except})...)
 }
 
 // flagPair returns the value of a flag and its negation, or nil if neither is given.
@@ -63,6 +73,7 @@ func (a *aliasArgs) send(ctx context.Context, io stdio, op ops.Op[admin.Alias, a
 	_, err := call(ctx, a.dataFlags, op, admin.Alias{
 		Address: a.Address, Targets: targets, MembersOnly: flagPair(o.MembersOnly, o.NoMembersOnly), List: flagPair(o.List, o.NoList),
 		Everyone: flagPair(o.Everyone, o.NoEveryone), Senders: splitTargets([]string{o.Senders}), NamedSenders: flagPair(o.Senders != "", o.NoSenders),
+		Except: o.exceptions(),
 	})
 	if err == nil {
 		warnAfterChange(ctx, io, a.dataFlags, a.Address)

@@ -35,6 +35,9 @@ func (c *aliasShowCmd) Run(ctx context.Context, io stdio) error {
 	if a.Everyone != nil {
 		count += ", including everyone in " + a.Address[strings.LastIndexByte(a.Address, '@')+1:]
 	}
+	if len(a.Except) > 0 {
+		count += " except " + strings.Join(a.Except, " ")
+	}
 	switch {
 	case a.NamedSenders != nil:
 		posting = "named senders: " + senderNames(a)

@@ -35,7 +35,7 @@ func (applyCmd) Help() string {
 	password_file = "admin.password"  # a password or a hash
 	role = "operator"
 
-	[[alias]]  # also: list, members_only
+	[[alias]]  # also: list, members_only, except
 	address = "postmaster@example.org"
 	targets = ["admin@example.org"]
 

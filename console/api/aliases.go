@@ -30,6 +30,7 @@ type alias struct {
 	MissingTargets []string `json:"missing_targets,omitempty" doc:"Targets that receive no mail because their account or alias is gone. One whose address has a new owner is left out of targets."`
 	Problem        string   `json:"problem,omitempty" doc:"Why some targets do not receive its mail."`
 	Everyone       bool     `json:"everyone" doc:"The target @domain includes every account of the alias's domain that is not disabled."`
+	Except         []string `json:"except,omitempty" doc:"The accounts that the target @domain leaves out."`
 	NamedSenders   bool     `json:"named_senders" doc:"Only the senders may send to the alias, whatever members_only says."`
 	Senders        []string `json:"senders,omitempty"`
 	MissingSenders []string `json:"missing_senders,omitempty" doc:"Senders whose account is gone. One whose address has a new owner is left out of senders."`
@@ -40,7 +41,7 @@ func aliasOf(a admin.Alias) alias {
 	return alias{
 		Address: a.Address, Targets: orEmpty(a.Targets), List: valueOf(a.List), MembersOnly: valueOf(a.MembersOnly),
 		Source: sources[a.Origin], MissingTargets: a.Missing, Problem: a.Problem, Warnings: a.Warnings,
-		Everyone: valueOf(a.Everyone), NamedSenders: valueOf(a.NamedSenders), Senders: a.Senders, MissingSenders: a.MissingSenders,
+		Everyone: valueOf(a.Everyone), Except: a.Except, NamedSenders: valueOf(a.NamedSenders), Senders: a.Senders, MissingSenders: a.MissingSenders,
 	}
 }
 
@@ -61,6 +62,7 @@ type newAlias struct {
 	Address     string   `json:"address" doc:"@example.org is the domain's catch-all."`
 	Targets     []string `json:"targets,omitempty" minItems:"1" nullable:"false" doc:"Required unless everyone is true."`
 	Everyone    *bool    `json:"everyone,omitempty" doc:"Adds the target @domain. members_only is then true by default."`
+	Except      []string `json:"except,omitempty" doc:"The accounts that the target @domain leaves out."`
 	Senders     []string `json:"senders,omitempty" minItems:"1" doc:"The only accounts that may send to the alias."`
 	List        *bool    `json:"list,omitempty"`
 	MembersOnly *bool    `json:"members_only,omitempty"`
@@ -68,7 +70,7 @@ type newAlias struct {
 
 func (s *Server) createAlias(ctx context.Context, in *struct{ Body newAlias }) (*created[alias], error) {
 	b := in.Body
-	req := admin.Alias{Address: b.Address, Targets: b.Targets, List: b.List, MembersOnly: b.MembersOnly, Everyone: b.Everyone, Senders: b.Senders}
+	req := admin.Alias{Address: b.Address, Targets: b.Targets, List: b.List, MembersOnly: b.MembersOnly, Everyone: b.Everyone, Except: b.Except, Senders: b.Senders}
 	if _, err := call(ctx, s, ops.AliasAdd, req); err != nil {
 		return nil, err
 	}
@@ -79,6 +81,7 @@ func (s *Server) createAlias(ctx context.Context, in *struct{ Body newAlias }) (
 type aliasChange struct {
 	Targets      []string `json:"targets,omitempty" minItems:"1"`
 	Everyone     *bool    `json:"everyone,omitempty" doc:"Adds or removes the target @domain."`
+	Except       []string `json:"except,omitempty" doc:"Replaces the accounts that the target @domain leaves out. It may be empty."`
 	Senders      []string `json:"senders,omitempty" minItems:"1" doc:"Replaces the named senders, and turns named_senders on."`
 	NamedSenders *bool    `json:"named_senders,omitempty" doc:"False deletes the named senders and lifts the limit."`
 	List         *bool    `json:"list,omitempty"`
@@ -86,9 +89,10 @@ type aliasChange struct {
 }
 
 func (s *Server) updateAlias(ctx context.Context, in *addressInput[aliasChange]) (*response[alias], error) {
-	if b := in.Body; b.Targets != nil || b.List != nil || b.MembersOnly != nil || b.Everyone != nil || b.Senders != nil || b.NamedSenders != nil {
+	if b := in.Body; b.Targets != nil || b.List != nil || b.MembersOnly != nil || b.Everyone != nil || b.Except != nil || b.Senders != nil || b.NamedSenders != nil {
 		req := admin.Alias{
 			Address: in.Address, Targets: b.Targets, List: b.List, MembersOnly: b.MembersOnly, Everyone: b.Everyone, Senders: b.Senders, NamedSenders: b.NamedSenders,
+			Except: b.Except,
 		}
 		if _, err := call(ctx, s, ops.AliasSet, req); err != nil {
 			return nil, err
@@ -126,7 +130,7 @@ type aliasMember struct {
 	Address   string           `json:"address"`
 	Name      string           `json:"name,omitempty"`
 	Kind      admin.MemberKind `json:"kind" enum:"account,alias,external,missing"`
-	Automatic bool             `json:"automatic" doc:"It is a member as one of everyone in the domain, so it cannot be removed."`
+	Automatic bool             `json:"automatic" doc:"It is a member as one of everyone in the domain, so removing it makes it an exception."`
 }
 
 type pageOfMembers struct {

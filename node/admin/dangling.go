@@ -7,6 +7,7 @@ const DanglingList = "dangling.list"
 // is gone.
 type Dangling struct {
 	LargeLists []string `json:"large_lists,omitempty"` // warnings about lists of everyone that are near or above their limit
+	Patterns   []string `json:"patterns,omitempty"`    // the first aliases and accounts whose addresses look like patterns
 
 	References []DanglingReference `json:"references"`
 	More       int                 `json:"more,omitempty"` // the number of references that were left out

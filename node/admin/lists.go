@@ -29,7 +29,7 @@ type Member struct {
 	Address   string     `json:"address"`
 	Name      string     `json:"name,omitempty"`
 	Kind      MemberKind `json:"kind"`
-	Automatic bool       `json:"automatic,omitempty"` // it is one of everyone in the domain, so it cannot be removed
+	Automatic bool       `json:"automatic,omitempty"` // it is one of everyone in the domain, so removing it makes it an exception
 }
 
 // A MemberKind says what a Member is.

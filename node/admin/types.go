@@ -179,6 +179,9 @@ type Alias struct {
 	// domain that are not disabled. A request can add or remove that target with it.
 	Everyone *bool `json:"everyone,omitempty"`
 
+	// Except lists the accounts that Everyone leaves out. In a request, it replaces them unless it is nil.
+	Except []string `json:"except,omitzero"`
+
 	// NamedSenders means that only the Senders may send to the alias, whatever MembersOnly says. In a
 	// request, Senders replaces them unless it is empty, and turns the option on. MissingSenders is
 	// to Senders what Missing is to Targets.

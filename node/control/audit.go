@@ -229,7 +229,7 @@ func (s *Server) importedAddresses(r admin.ImportRequest) (list string) {
 func isLoggable(field string) bool {
 	switch field {
 	case "name", "address", "addresses", "targets", "domain", "selector", "node", "main", "by", "undo", "accept_loss", "finish",
-		"id", "to", "forward", "list", "members_only", "everyone", "named_senders",
+		"id", "to", "forward", "list", "members_only", "everyone", "except", "named_senders",
 		"into", "folder", "since", "until", "dry_run", "senders", "list_id", "filing", "every", "at", "keep", "state", "run",
 		"remove_shares", "remove_tokens", "remove_second_factor", "disable", "copy_to", "remove", "cancel",
 		"postmaster", "untried", "hold", "shard", "survivors", "force", "first",

@@ -89,7 +89,7 @@ func (d *scope) changeAlias(ctx context.Context, name string) error {
 }
 
 func changeOwnAlias(ctx context.Context, d *scope, r admin.Alias, op Operation[admin.Alias, admin.Done]) (admin.Done, error) {
-	if err := cmp.Or(d.changeAlias(ctx, r.Address), d.targets(r.Targets), d.targets(r.Senders)); err != nil {
+	if err := cmp.Or(d.changeAlias(ctx, r.Address), d.targets(r.Targets), d.targets(r.Senders), d.targets(r.Except)); err != nil {
 		return admin.Done{}, err
 	}
 	return op(ctx, r)

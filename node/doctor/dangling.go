@@ -8,8 +8,8 @@ import (
 )
 
 // CheckDangling reports the alias targets, forwarding addresses and postmaster setting that receive no
-// mail because their account or alias is gone, and the lists that outgrow their limit. It takes the result
-// of the operation admin.DanglingList.
+// mail because their account or alias is gone, the lists that outgrow their limit, and the addresses that
+// look like patterns. It takes the result of the operation admin.DanglingList.
 func (d *Doctor) CheckDangling(list admin.Dangling, err error) {
 	if err != nil {
 		d.Add("aliases", admin.FindingSkipped, "aliases and forwarding could not be checked: "+err.Error(), "")
@@ -38,6 +38,10 @@ func (d *Doctor) CheckDangling(list admin.Dangling, err error) {
 	}
 	for _, text := range list.LargeLists {
 		d.Add("aliases", admin.FindingWarning, text, "disable or remove unused accounts, or replace the list with several smaller ones")
+	}
+	for _, address := range list.Patterns {
+		d.Add("aliases", admin.FindingWarning, address+" looks like a pattern, but receives only mail for exactly that address",
+			"use name+detail addresses or the domain's catch-all instead; then remove the alias, or rename the account")
 	}
 	if list.More > 0 {
 		d.Add("aliases", admin.FindingWarning, "not listed: "+textclean.Plural(list.More, "more missing target"), "see `covey alias list`, or run `covey doctor` again after fixing those above")

@@ -85,6 +85,8 @@ func TestAPIDomainsAccountsAndAliases(t *testing.T) {
 	if got := op.list("/aliases/team@example.org/members?", 1, "address"); len(got) < 2 || !slices.IsSorted(got) || !slices.Contains(got, "u3@example.org") {
 		t.Errorf("members: %q", got)
 	}
+	op.want(200, "PATCH /aliases/team@example.org", `{"except":["u2@example.org"]}`, `"except":["u2@example.org"]`)
+	op.want(200, "PATCH /aliases/team@example.org", `{"except":[]}`, `"everyone":true,"named_senders"`)
 	op.want(200, "PATCH /aliases/team@example.org", `{"everyone":false}`, `"targets":["u3@example.org"]`, `"senders":["u2@example.org"]`)
 	op.want(200, "PATCH /aliases/team@example.org", `{"named_senders":false}`, `"named_senders":false`)
 	if got := op.list("/aliases?", 1, "address"); !slices.Equal(got, []string{"@example.org", "team@example.org", "u1@example.org"}) {

@@ -139,5 +139,6 @@ func readAlias(t *table) Alias {
 		Targets:     list(t, "targets", validString(ParseAlias)),
 		List:        field(t, "list", boolean),
 		MembersOnly: field(t, "members_only", boolean),
+		Except:      listOrEmpty(t, "except", validString(covey.ParseAddress)),
 	}
 }

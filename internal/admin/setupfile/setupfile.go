@@ -77,6 +77,7 @@ type Alias struct {
 	Targets     []Field[string]
 	List        Field[bool]
 	MembersOnly Field[bool]
+	Except      Field[[]Field[string]]
 }
 
 // A Backup is the [backup] table.

@@ -108,6 +108,20 @@ func list(t *table, key string, convert func(*value) (string, error)) (fields []
 	return fields
 }
 
+// listOrEmpty is like list, but accepts an empty list, and distinguishes it from a missing key.
+func listOrEmpty(t *table, key string, convert func(*value) (string, error)) (f Field[[]Field[string]]) {
+	v := t.fields[key]
+	if v != nil {
+		f.Line = v.line
+	}
+	if v != nil && v.kind == unstable.Array && len(v.items) == 0 {
+		t.known = append(t.known, key)
+		return f
+	}
+	f.Value = list(t, key, convert)
+	return f
+}
+
 // fromString returns a converter that accepts only strings.
 func fromString[T any](parse func(string) (T, error)) func(*value) (T, error) {
 	return func(v *value) (result T, err error) {

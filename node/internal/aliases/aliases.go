@@ -148,6 +148,16 @@ func (s *Service) describeAlias(a directory.Alias) (admin.Alias, error) {
 		return admin.Alias{}, err
 	}
 	alias := s.describeTargets(a, targets)
+	exceptions, err := s.cfg.Directory.AliasExceptions(a.Address)
+	if err != nil {
+		return admin.Alias{}, err
+	}
+	for _, t := range exceptions {
+		if !t.Missing {
+			alias.Except = append(alias.Except, t.Address.String())
+		}
+	}
+	slices.Sort(alias.Except)
 	senders, err := s.cfg.Directory.AliasSenders(a.Address)
 	if len(senders) > 0 {
 		alias.Senders = editableTargets(senders)

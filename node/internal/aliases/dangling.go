@@ -12,8 +12,8 @@ import (
 // maxDangling is the number of references that the operation admin.DanglingList returns.
 const maxDangling = 100
 
-// Dangling lists the alias targets and forwarding addresses that receive no mail, and the lists that
-// are too large.
+// Dangling lists the alias targets and forwarding addresses that receive no mail, the lists that
+// are too large, and the addresses that look like patterns.
 func (s *Service) Dangling(ctx context.Context, _ admin.Empty) (admin.Dangling, error) {
 	var list admin.Dangling
 	err := s.cfg.Directory.EachDangling(ctx, func(d directory.Dangling) {
@@ -35,6 +35,9 @@ func (s *Service) Dangling(ctx context.Context, _ admin.Empty) (admin.Dangling, 
 	})
 	if err == nil {
 		list.LargeLists, err = s.largeLists(ctx)
+	}
+	if err == nil {
+		list.Patterns, err = s.patterns(ctx)
 	}
 	return list, err
 }

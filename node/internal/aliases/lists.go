@@ -28,9 +28,21 @@ func (s *Service) editAlias(ctx context.Context, r admin.Alias, edit directory.A
 	if err != nil {
 		return err
 	}
-	c.Senders, err = parseSenders(r.Senders)
+	c.Senders, err = parseAddresses(r.Senders)
 	if err != nil {
 		return err
+	}
+	if r.Except != nil {
+		c.ExceptEdit = directory.ReplaceTargets
+		c.Except, err = parseAddresses(r.Except)
+		if err != nil {
+			return err
+		}
+	}
+	if edit == directory.CreateAlias {
+		if err := naming.RejectNewPattern(ctx, s.cfg.Directory, c.Address); err != nil {
+			return err
+		}
 	}
 	options := map[directory.AliasOptions]*bool{
 		directory.List:         r.List,
@@ -51,7 +63,7 @@ func (s *Service) editAlias(ctx context.Context, r admin.Alias, edit directory.A
 		return covey.Errorf(covey.Invalid, "a catch-all cannot be a list of everyone")
 	case r.Everyone != nil:
 		s.setEveryone(&c, *r.Everyone)
-	case len(c.Targets)+len(c.Senders) == 0 && c.Set|c.Clear == 0:
+	case len(c.Targets)+len(c.Senders) == 0 && c.Set|c.Clear == 0 && r.Except == nil:
 		return covey.Errorf(covey.Invalid,
 			"alias %s has no targets; specify an address, or remove the alias with `covey alias remove`", r.Address)
 	}
@@ -77,7 +89,7 @@ func (s *Service) setEveryone(c *directory.EditAlias, on bool) {
 	}
 }
 
-func parseSenders(names []string) (list []covey.Address, err error) {
+func parseAddresses(names []string) (list []covey.Address, err error) {
 	list = make([]covey.Address, len(names))
 	for i, name := range names {
 		list[i], err = covey.ParseAddress(name)
@@ -96,7 +108,7 @@ func (s *Service) EditSenders(edit directory.AliasEdit) func(context.Context, ad
 		if err != nil {
 			return err
 		}
-		c.Senders, err = parseSenders(r.Senders)
+		c.Senders, err = parseAddresses(r.Senders)
 		if err != nil {
 			return err
 		}

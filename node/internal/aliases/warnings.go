@@ -41,11 +41,27 @@ func (s *Service) ShowAlias(ctx context.Context, name string) (admin.Alias, erro
 				"log in or receive mail at their own address")
 		}
 	}
+	shown.Warnings = append(shown.Warnings, s.exceptionWarnings(ctx, a.Address, shown.Except)...)
 	canPost := func(sender string) bool { return !slices.Contains(shown.MissingSenders, sender) }
 	if a.Options&directory.NamedSenders != 0 && !slices.ContainsFunc(shown.Senders, canPost) {
 		shown.Warnings = append(shown.Warnings, "nobody can post to this list, because it is limited to named senders and has none")
 	}
 	return shown, err
+}
+
+// exceptionWarnings reports the accounts in a sorted list of exceptions that still get the alias's mail.
+func (s *Service) exceptionWarnings(ctx context.Context, alias covey.Address, except []string) (warnings []string) {
+	if len(except) == 0 {
+		return nil
+	}
+	x, _ := s.cfg.Directory.Expand(ctx, alias) // an alias that fails delivers to nobody
+	for _, a := range x.Accounts {
+		_, found := slices.BinarySearch(except, a.Address.String())
+		if found && len(warnings) < maxWarnings {
+			warnings = append(warnings, fmt.Sprintf("this list still reaches the exception %s, through another target or a member's forwarding", a.Address))
+		}
+	}
+	return warnings
 }
 
 // sizeWarning returns a warning if an alias reaches too many accounts or soon will, and otherwise "".

@@ -35,6 +35,11 @@ func (s *Service) RestoreAccount(ctx context.Context, r admin.RestoreAccountRequ
 	if err != nil {
 		return admin.Account{}, err
 	}
+	if addr.Key().Local != r.Account.Address.Local {
+		if err := naming.RejectNewPattern(ctx, s.cfg.Directory, addr); err != nil {
+			return admin.Account{}, err
+		}
+	}
 	if !r.Saved.IsZero() {
 		r.Account, err = s.cfg.Directory.SavedAt(r.Account, r.Saved)
 		if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/naming"
 )
 
 // How long a link is valid.
@@ -142,6 +143,9 @@ func (s *Service) find(ctx context.Context, addr covey.Address, r admin.InviteRe
 	case errors.Is(err, covey.NotFound) && r.Account == 0:
 		if _, err := s.dir.Alias(addr); err == nil { // creating the account would take over an alias from SQL
 			return directory.Account{}, covey.Errorf(covey.Exists, "%s is an alias, not an account", addr)
+		}
+		if err := naming.RejectNewPattern(ctx, s.dir, addr); err != nil {
+			return directory.Account{}, err
 		}
 		return directory.Account{}, directory.CheckName(r.FullName)
 	case err != nil:

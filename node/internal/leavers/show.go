@@ -80,7 +80,7 @@ func (s *Service) memberships(ctx context.Context, a directory.Account) ([]admin
 		}
 		add(admin.SettingList, alias.Address)
 	}
-	everyone, everyoneErr := s.cfg.Directory.ListsOfEveryone(a.Address.Domain)
+	everyone, everyoneErr := s.cfg.Directory.AutomaticLists(a)
 	for _, addr := range everyone {
 		add(admin.SettingList, naming.Alias(addr)+" (everyone in the domain, except for disabled accounts)")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/naming"
 )
 
 // An account is an [[account]] table, with what the directory has at its address.
@@ -45,7 +46,7 @@ func (p *plan) planAccount(ctx context.Context, want setupfile.Account) {
 		return
 	case errors.Is(err, covey.NotFound):
 		a.isNew = true
-		p.planNewAccount(a)
+		p.planNewAccount(ctx, a)
 	case err != nil:
 		p.problems.Add(line, "%v", err)
 		return
@@ -63,8 +64,11 @@ func (p *plan) planAccount(ctx context.Context, want setupfile.Account) {
 	p.planInvitation(ctx, a) // last, because a new role cancels an invitation
 }
 
-func (p *plan) planNewAccount(a *account) {
+func (p *plan) planNewAccount(ctx context.Context, a *account) {
 	line := a.Address.Line
+	if err := naming.RejectNewPattern(ctx, p.Directory, a.addr); err != nil {
+		p.problems.Add(line, "%v", err)
+	}
 	if _, err := p.Directory.Alias(a.addr); err == nil {
 		p.problems.Add(line, "%s is an alias, so it cannot be an account; if the account was renamed, write its new address here", a.addr)
 	}

@@ -104,17 +104,22 @@ func (p *plan) addAliasStep(ctx context.Context, a *alias, targets []covey.Addre
 	for _, f := range a.Targets {
 		request.Targets = append(request.Targets, f.Value) // only a remote server knows whether case matters
 	}
+	except, exceptChanges := p.planExceptions(ctx, a, targets)
+	request.Except = except
 	change := setupfile.Change{Line: a.Address.Line, Kind: setupfile.KindAlias, Name: request.Address}
 	if !a.exists() {
 		change.Action = setupfile.Create
 		change.Detail = "targets " + abbreviate(request.Targets)
+		if len(except) > 0 {
+			change.Detail += "; except " + abbreviate(except)
+		}
 		p.validate(ctx, change.Line, func(ctx context.Context) error { return p.Control.AddAlias(ctx, request) })
 		addStep(p, change, ops.AliasAdd, request)
 		p.created[a.addr] = true
 		p.targets[a.addr] = targets
 		return
 	}
-	differences := p.aliasDifferences(a, targets)
+	differences := append(p.aliasDifferences(a, targets), exceptChanges...)
 	if len(differences) == 0 {
 		return
 	}

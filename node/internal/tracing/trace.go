@@ -123,7 +123,7 @@ func (s *Service) aliasNames(name string) (names []string) {
 	}
 	list, _ := s.cfg.Directory.LeadingTo(to) // on error, search without aliases
 	if a, err := s.cfg.Directory.StoredCredentials(to); err == nil && !a.Disabled {
-		everyone, _ := s.cfg.Directory.ListsOfEveryone(to.Domain)
+		everyone, _ := s.cfg.Directory.AutomaticLists(a.Account)
 		list = append(list, everyone...)
 	}
 	for _, a := range list[:min(len(list), maxTraceAliases)] {

@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey/internal/credential"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/naming"
 )
 
 // Limits of one import request. A large file is sent in several requests.
@@ -120,8 +121,8 @@ type bareAccount struct {
 	disabled bool
 }
 
-// sortOut rejects the lines with a false or forbidden password, skips those that must not change an existing
-// account, and returns the accounts to create without a password.
+// sortOut rejects the lines with a new pattern or a false or forbidden password, skips those that must
+// not change an existing account, and returns the accounts to create without a password.
 func (im *userImport) sortOut(ctx context.Context) (bare []bareAccount, err error) {
 	for i, line := range im.req.Lines {
 		none := flagAt(im.req.NoPassword, i)
@@ -132,6 +133,10 @@ func (im *userImport) sortOut(ctx context.Context) (bare []bareAccount, err erro
 			continue
 		} else if !ok {
 			continue // Import reports the cause
+		}
+		if err := naming.RejectNewPattern(ctx, im.s.cfg.Directory, addr); err != nil {
+			im.fail(i, err)
+			continue
 		}
 		if err := checkCleartext(line); err != nil && !none && !im.req.Verbatim {
 			im.fail(i, fmt.Errorf("%w; import the file with this version of covey user import", err))

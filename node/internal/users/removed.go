@@ -41,5 +41,11 @@ func (s *Service) ReviveUser(ctx context.Context, r admin.ReviveRequest) (admin.
 	if err != nil {
 		return admin.Account{}, err
 	}
+	removed, _ := s.cfg.Directory.RetainedByID(r.ID) // Revive reports the error
+	if addr.Key().Local != removed.Address.Local {
+		if err := naming.RejectNewPattern(ctx, s.cfg.Directory, addr); err != nil {
+			return admin.Account{}, err
+		}
+	}
 	return s.cfg.Undelete.Revive(ctx, r.ID, addr)
 }

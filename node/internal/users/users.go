@@ -9,12 +9,16 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/naming"
 )
 
 // AddUser creates an account, or converts one from the account database to a local account.
 func (s *Service) AddUser(ctx context.Context, r admin.UserRequest) (admin.User, error) {
 	addr, err := covey.ParseAddress(r.Address)
 	if err != nil {
+		return admin.User{}, err
+	}
+	if err := naming.RejectNewPattern(ctx, s.cfg.Directory, addr); err != nil {
 		return admin.User{}, err
 	}
 	secret, err := s.cfg.Logins.AllowedSecret(ctx, addr, r)
@@ -149,6 +153,9 @@ func (s *Service) RenameUser(ctx context.Context, r admin.RenameRequest) (admin.
 	}
 	to, err := covey.ParseAddress(r.To)
 	if err != nil {
+		return admin.User{}, err
+	}
+	if err := naming.RejectNewPattern(ctx, s.cfg.Directory, to); err != nil {
 		return admin.User{}, err
 	}
 	a, err := s.cfg.Lifecycle.Rename(ctx, from, to)

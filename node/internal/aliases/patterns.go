@@ -1,0 +1,39 @@
+package aliases
+
+import (
+	"context"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/node/internal/naming"
+)
+
+// patterns returns the first aliases and accounts whose addresses look like patterns.
+func (s *Service) patterns(ctx context.Context) (found []string, err error) {
+	const pageSize = 1000 // a read blocks changes to the directory
+	check := func(addr covey.Address) {
+		if len(found) < maxDangling && naming.LooksLikePattern(addr) {
+			found = append(found, addr.String())
+		}
+	}
+	page := directory.Page{Limit: pagesize.Of(pageSize)}
+	err = s.eachAlias(ctx, page, func(a directory.Alias) bool {
+		check(a.Address)
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	for ctx.Err() == nil {
+		accounts, err := s.cfg.Directory.Accounts(page)
+		if err != nil || len(accounts) == 0 {
+			return found, err
+		}
+		for _, a := range accounts {
+			check(a.Address)
+			page.After = a.Address
+		}
+	}
+	return nil, ctx.Err()
+}

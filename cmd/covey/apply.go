@@ -64,7 +64,7 @@ func (c *applyCmd) Run(ctx context.Context, io stdio) error {
 	if err := c.print(io, result); err != nil {
 		return err
 	}
-	warnShortPasswords(io, doc, result)
+	warnWeakPasswords(io, doc, result)
 	if result.Error != "" {
 		return fmt.Errorf("%s; fix the cause and repeat the command", result.Error)
 	}
@@ -119,8 +119,8 @@ func changesBackup(result setupfile.Result) bool {
 	return slices.ContainsFunc(result.Changes, func(c setupfile.Change) bool { return c.Kind == setupfile.KindBackup })
 }
 
-// warnShortPasswords warns as covey user add does, for the accounts that are created.
-func warnShortPasswords(io stdio, doc setupfile.Document, result setupfile.Result) {
+// warnWeakPasswords warns as covey user add does, for the accounts that are created.
+func warnWeakPasswords(io stdio, doc setupfile.Document, result setupfile.Result) {
 	created := make(map[int]bool) // by line
 	for _, c := range result.Changes {
 		if c.Kind == setupfile.KindAccount && c.Action == setupfile.Create {
@@ -129,7 +129,7 @@ func warnShortPasswords(io stdio, doc setupfile.Document, result setupfile.Resul
 	}
 	for _, a := range doc.Accounts {
 		if created[a.Address.Line] && a.Secret.IsSet() {
-			warnShortPassword(io, admin.UserRequest{Address: a.Address.Value, Hash: a.Secret.Pointer()})
+			passwordCheck{address: a.Address.Value}.warn(io, admin.UserRequest{Address: a.Address.Value, Hash: a.Secret.Pointer()})
 		}
 	}
 }

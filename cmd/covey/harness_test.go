@@ -88,11 +88,14 @@ func covey(t *testing.T, in string, args ...string) result {
 // progressLine matches what backupProgress prints if a command takes more than a second.
 var progressLine = regexp.MustCompile(`(?m)^(reading|finding|deleting|rewriting|finishing|comparing|restoring)\b.*\n`)
 
+// weakPasswordLine matches the warning about passwords like "secret", which most tests use.
+var weakPasswordLine = regexp.MustCompile(`(?m)^.* has a password that is easy to guess: .*\n`)
+
 // ok runs a command line that must succeed without warnings, and returns what it printed.
 func ok(t *testing.T, in string, args ...string) string {
 	t.Helper()
 	r := covey(t, in, args...)
-	if r.code != 0 || progressLine.ReplaceAllString(r.err, "") != "" {
+	if r.code != 0 || progressLine.ReplaceAllString(weakPasswordLine.ReplaceAllString(r.err, ""), "") != "" {
 		t.Fatalf("covey %s: status %d\n%s", strings.Join(args, " "), r.code, r.err)
 	}
 	return r.out

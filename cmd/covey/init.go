@@ -100,7 +100,8 @@ func (c *initCmd) Run(ctx context.Context, io stdio) error {
 	}
 	password := ""
 	if c.Account != "" {
-		if password, err = readPassword(ctx, io, "Password for "+c.Account+": "); err != nil {
+		policy := passwordCheck{address: c.Account}
+		if password, err = policy.read(ctx, io, "Password for "+c.Account+": "); err != nil {
 			return err
 		}
 	}

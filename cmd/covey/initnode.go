@@ -80,7 +80,7 @@ func (c *initCmd) createAccount(ctx context.Context, io stdio, client *admin.Cli
 		if _, err := ops.UserAdd.Call(ctx, client, req); err != nil {
 			return err
 		}
-		warnShortPassword(io, req)
+		passwordCheck{address: c.Account}.warn(io, req)
 	}
 	alias := admin.Alias{Address: "postmaster@" + string(c.Domain), Targets: []string{c.Account}}
 	if strings.EqualFold(alias.Address, c.Account) {

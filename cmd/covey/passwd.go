@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/listfile"
 	"github.com/covey-mail/covey/node/admin"
@@ -23,14 +22,18 @@ type passwdCmd struct {
 
 func (c *passwdCmd) Run(ctx context.Context, io stdio) error {
 	req := admin.UserRequest{Address: c.Address}
+	policy := passwordCheck{address: c.Address}
 	if c.Hash != "" {
 		req.Hash = &c.Hash
 	} else {
 		// Check the address first, so that the password is not typed twice for nothing.
-		if _, err := call(ctx, c.dataFlags, ops.UserShow, admin.Name{Name: c.Address}); err != nil {
+		u, err := call(ctx, c.dataFlags, ops.UserShow, admin.Name{Name: c.Address})
+		if err != nil {
 			return err
 		}
-		password, err := readPassword(ctx, io, "New password for "+c.Address+": ")
+		policy.name = u.Info["name"]
+		policy.minLength = clusterMinLength(ctx, c.dataFlags)
+		password, err := policy.read(ctx, io, "New password for "+c.Address+": ")
 		if err != nil {
 			return err
 		}
@@ -38,15 +41,9 @@ func (c *passwdCmd) Run(ctx context.Context, io stdio) error {
 	}
 	_, err := call(ctx, c.dataFlags, ops.UserSet, req)
 	if err == nil {
-		warnShortPassword(io, req)
+		policy.warn(io, req)
 	}
 	return done(io, c.dataFlags, err, "password for "+c.Address+" set")
-}
-
-func warnShortPassword(io stdio, req admin.UserRequest) {
-	if secret, err := req.Secret(); err == nil && password.IsShort(secret) {
-		io.warn("the password for %s is shorter than %d characters and easy to guess", req.Address, password.ShortLength)
-	}
 }
 
 // readPassword reads one line from standard input. On a terminal it prompts twice, without echo.

@@ -90,8 +90,27 @@ func TestPasswordAtATerminal(t *testing.T) {
 	if r := atTerminal(t, [][2]string{{"Password for ann@example.org: ", "moon"}, {"Repeat password: ", "sun"}}, "user", "add", "ann@example.org"); r.code != 1 || !strings.Contains(r.err, "do not match") {
 		t.Errorf("two passwords: %+v", r)
 	}
-	if r := atTerminal(t, [][2]string{{"Password for ann@example.org: ", "moon"}, {"Repeat password: ", "moon"}}, "user", "add", "ann@example.org"); r.code != 0 {
+	if r := atTerminal(t, [][2]string{{"Password for ann@example.org: ", "marble tundra oboe"}, {"Repeat password: ", "marble tundra oboe"}}, "user", "add", "ann@example.org"); r.code != 0 {
 		t.Errorf("one password: %+v", r)
+	}
+	ok(t, "", "cluster", "set", "--min-password-length", "10")
+	dir := t.TempDir()
+	for _, c := range []struct{ args, password, reason string }{
+		{"user add bea@example.org", "password123", "too common"},
+		{"passwd ann@example.org", "tq7#vbnx2", "at least 10 characters"},
+		{"init --hostname mx.example.org --domain example.org --account boss@example.org --no-acme --data " + dir + " --config " + dir + "/covey.toml", "password", "too common"},
+	} {
+		args := strings.Fields(c.args)
+		answers := [][2]string{{"assword for ", c.password}, {"Repeat password: ", c.password}}
+		if r := atTerminal(t, answers, args...); r.code != 1 || !strings.Contains(r.err, c.reason) {
+			t.Errorf("%s, typed: got %+v, want an error with %q", c.args, r, c.reason)
+		}
+		if r := covey(t, c.password+"\n", args...); r.code != 0 || !strings.Contains(r.err, c.reason) {
+			t.Errorf("%s, piped: got %+v, want a warning with %q", c.args, r, c.reason)
+		}
+	}
+	if r := covey(t, "copper lagoon thistle\n", "passwd", "ann@example.org"); r.code != 0 || r.err != "" {
+		t.Errorf("a good password: %+v", r)
 	}
 }
 

@@ -52,6 +52,7 @@ func (c *userAddCmd) Run(ctx context.Context, io stdio) error {
 		req.Quota = (*int64)(&c.Quota)
 	}
 	warnQuota(io, &c.Quota)
+	policy := passwordCheck{address: c.Address}
 	if c.Hash != "" {
 		req.Hash = &c.Hash
 	} else if c.NoPassword {
@@ -60,7 +61,8 @@ func (c *userAddCmd) Run(ctx context.Context, io stdio) error {
 		if err := c.checkAvailable(ctx); err != nil {
 			return err
 		}
-		password, err := readPassword(ctx, io, "Password for "+c.Address+": ")
+		policy.minLength = clusterMinLength(ctx, c.dataFlags)
+		password, err := policy.read(ctx, io, "Password for "+c.Address+": ")
 		if err != nil {
 			return err
 		}
@@ -68,7 +70,7 @@ func (c *userAddCmd) Run(ctx context.Context, io stdio) error {
 	}
 	u, err := call(ctx, c.dataFlags, ops.UserAdd, req)
 	if err == nil {
-		warnShortPassword(io, req)
+		policy.warn(io, req)
 	}
 	result := "added"
 	if u.Messages > 0 {

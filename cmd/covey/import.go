@@ -14,6 +14,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/covey-mail/covey/directory/password"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/userfile"
@@ -30,7 +31,7 @@ type userImportCmd struct {
 
 // Help implements kong.HelpProvider.
 func (userImportCmd) Help() string {
-	return `Three formats are accepted. The first is a plain list in which each line has an address followed by a password or a {SCHEME}hash. The second is a Dovecot passwd-file. The third is a comma-separated or tab-separated table with a header row, such as a user list from Google Workspace or Microsoft 365.
+	return `Three formats are accepted. The first is a plain list in which each line has an address followed by a password or a {SCHEME}hash. The second is a Dovecot passwd-file. The third is a comma-separated or tab-separated table with a header row, such as a user list from Google Workspace or Microsoft 365. Secondary addresses from Microsoft 365 become aliases if their domains are local.
 
 A row whose password is missing or is a placeholder, such as **** or NULL, creates an account without a password and never changes an existing one. A row that is marked as disabled creates a disabled account. Every column that is ignored is named in a warning.
 
@@ -71,6 +72,9 @@ func (c *userImportCmd) Run(ctx context.Context, std stdio) error {
 	p := importProgress{std: std, terminal: isTerminal(std.err), total: list.Accounts, last: time.Now()}
 	total, err := list.Send(ctx, client, p.show)
 	p.clear()
+	if err == nil {
+		err = list.AddAliases(ctx, aliasOps(client), &total)
+	}
 	if err != nil {
 		return fmt.Errorf("after %s: %w", plural(total.Added+total.Updated, "account"), err)
 	}
@@ -78,6 +82,33 @@ func (c *userImportCmd) Run(ctx context.Context, std stdio) error {
 		err = links.write(ctx, std, client, list)
 	}
 	return errors.Join(c.report(std, total), err)
+}
+
+func aliasOps(client *admin.Client) userfile.AliasOps {
+	return userfile.AliasOps{
+		User: func(ctx context.Context, r admin.Name) (admin.User, error) {
+			return ops.UserShow.Call(ctx, client, r)
+		},
+		Alias: func(ctx context.Context, r admin.Name) (admin.Alias, error) {
+			return ops.AliasShow.Call(ctx, client, r)
+		},
+		Add: func(ctx context.Context, r admin.Alias) (admin.Done, error) {
+			return ops.AliasAdd.Call(ctx, client, r)
+		},
+	}
+}
+
+func reportAliases(std stdio, total admin.ImportResult) {
+	if total.Aliases > 0 {
+		fmt.Fprintf(std.out, "aliases created for secondary addresses: %d\n", total.Aliases)
+	}
+	if len(total.ExternalAddresses) > 0 {
+		std.warn("skipped these secondary addresses, because their domains are not local:")
+		printErrors(std, total.ExternalAddresses)
+	}
+	for _, conflict := range total.AliasConflicts {
+		std.warn("%s", conflict)
+	}
 }
 
 // A lineTally counts the lines that get the same warning.
@@ -115,8 +146,8 @@ func (c *userImportCmd) warn(std stdio, list *userfile.File) {
 		std.warn("%s contains no accounts: nothing to import", name)
 	}
 	warnIgnored(std, name, list.Ignored)
-	if list.HasSecondaryAddresses() {
-		std.warn("the secondary addresses (smtp:) in %s are not imported, and mail to them is rejected: create each with `covey alias add ADDRESS ACCOUNT`", name)
+	if c.DryRun && list.HasSecondaryAddresses() {
+		std.warn("the secondary addresses (smtp:) in %s will become aliases if their domains are local", name)
 	}
 	if len(list.Guests) > 0 {
 		std.warn("%s has %s from other organizations, the first on line %d: guests are skipped", name, plural(len(list.Guests), "guest"), list.Guests[0])
@@ -170,6 +201,7 @@ func (c *userImportCmd) report(std stdio, total admin.ImportResult) error {
 		if total.Named > 0 {
 			fmt.Fprintf(std.out, "%s stored\n", plural(total.Named, "name"))
 		}
+		reportAliases(std, total)
 		printErrors(std, total.Errors)
 	}
 	if total.Failed > 0 {

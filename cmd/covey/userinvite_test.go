@@ -28,7 +28,7 @@ func TestUserInvite(t *testing.T) {
 		t.Errorf("with an existing file: %s", got)
 	}
 	const proxies = "User principal name,Proxy addresses\nbob@example.org,SMTP:bob@example.org+smtp:bi@example.org\n"
-	if got := covey(t, proxies, "user", "import", "-"); !strings.Contains(got.err, "secondary addresses") {
+	if got := covey(t, proxies, "user", "import", "-"); !strings.Contains(got.out, "secondary addresses: 1") {
 		t.Errorf("with secondary addresses: %+v", got)
 	}
 	text, _ := os.ReadFile(links)

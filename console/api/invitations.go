@@ -69,6 +69,10 @@ type importResult struct {
 	StillEnabled   []string     `json:"still_enabled" doc:"Existing accounts that stay enabled, although the file marks them as disabled."`
 	Invitations    []invitation `json:"invitations"`
 	InvitationsCSV string       `json:"invitations_csv,omitempty" doc:"The same invitations as a CSV file."`
+
+	Aliases           int      `json:"aliases,omitempty" doc:"Aliases that were created for secondary addresses."`
+	AliasConflicts    []string `json:"alias_conflicts,omitempty" doc:"Why secondary addresses did not become aliases."`
+	ExternalAddresses []string `json:"external_addresses,omitempty" doc:"Secondary addresses that were skipped, because their domains are not local."`
 }
 
 func (s *Server) importAccounts(ctx context.Context, in *struct{ Body importRequest }) (*response[importResult], error) {
@@ -79,6 +83,9 @@ func (s *Server) importAccounts(ctx context.Context, in *struct{ Body importRequ
 	r, err := file.SendWith(ctx, func(ctx context.Context, part admin.ImportRequest) (admin.ImportResult, error) {
 		return call(ctx, s, ops.UserImport, part)
 	}, func(admin.ImportResult) {})
+	if err == nil {
+		err = file.AddAliases(ctx, s.aliasOps(), &r)
+	}
 	var links []admin.Invitation
 	var table strings.Builder
 	if err == nil && in.Body.Invite {
@@ -90,5 +97,20 @@ func (s *Server) importAccounts(ctx context.Context, in *struct{ Body importRequ
 	return respond(importResult{
 		Created: r.Added, Updated: r.Updated, Unchanged: r.Same, Rejected: r.Failed, Errors: r.Errors, IgnoredColumns: orEmpty(r.IgnoredColumns),
 		StillEnabled: orEmpty(r.StillEnabled), Invitations: convert(links, invitationOf), InvitationsCSV: table.String(),
+		Aliases: r.Aliases, AliasConflicts: r.AliasConflicts, ExternalAddresses: r.ExternalAddresses,
 	}, err)
+}
+
+func (s *Server) aliasOps() userfile.AliasOps {
+	return userfile.AliasOps{
+		User: func(ctx context.Context, r admin.Name) (admin.User, error) {
+			return call(ctx, s, ops.UserShow, r)
+		},
+		Alias: func(ctx context.Context, r admin.Name) (admin.Alias, error) {
+			return call(ctx, s, ops.AliasShow, r)
+		},
+		Add: func(ctx context.Context, r admin.Alias) (admin.Done, error) {
+			return call(ctx, s, ops.AliasAdd, r)
+		},
+	}
 }

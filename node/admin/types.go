@@ -227,6 +227,11 @@ type ImportResult struct {
 	// These are set by the client that reads the file.
 	IgnoredColumns []string `json:"ignored_columns,omitempty"`
 	Guests         []int    `json:"guest_lines,omitempty"` // lines that were skipped because they are for guests in Microsoft 365
+
+	// The client also sets these, for the secondary addresses in the file.
+	Aliases           int      `json:"aliases,omitempty"`            // aliases that were created
+	AliasConflicts    []string `json:"alias_conflicts,omitempty"`    // why others were not, with line numbers
+	ExternalAddresses []string `json:"external_addresses,omitempty"` // skipped, because their domains are not local
 }
 
 // Health reports whether a node is ready.

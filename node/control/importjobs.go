@@ -23,6 +23,17 @@ func (s *Server) StartImport(ctx context.Context, file *userfile.File) (string, 
 		Import: func(ctx context.Context, part admin.ImportRequest) (admin.ImportResult, error) {
 			return Run(WithCaller(ctx, c), s, ops.UserImport, part)
 		},
+		Aliases: userfile.AliasOps{
+			User: func(ctx context.Context, r admin.Name) (admin.User, error) {
+				return Run(WithCaller(ctx, c), s, ops.UserShow, r)
+			},
+			Alias: func(ctx context.Context, r admin.Name) (admin.Alias, error) {
+				return Run(WithCaller(ctx, c), s, ops.AliasShow, r)
+			},
+			Add: func(ctx context.Context, r admin.Alias) (admin.Done, error) {
+				return Run(WithCaller(ctx, c), s, ops.AliasAdd, r)
+			},
+		},
 	})
 }
 

@@ -38,6 +38,16 @@ func (c columns) addressText(r row) string {
 	return r.at(c.address).text
 }
 
+// secondaryAddresses returns the other SMTP addresses of a row, which may be invalid.
+func (c columns) secondaryAddresses(r row) (list []string) {
+	for _, i := range c.preferred {
+		for _, text := range strings.Split(r.at(i).text, "smtp:")[1:] {
+			list = append(list, text[:primaryEnd(text)])
+		}
+	}
+	return list
+}
+
 // primaryEnd returns the end of the first address in a list. The admin center separates addresses
 // with a plus sign, which can also appear in a local part.
 func primaryEnd(list string) int {
@@ -54,8 +64,8 @@ func (r row) guest() bool {
 	return slices.ContainsFunc(r.cells, func(c cell) bool { return strings.Contains(c.text, "#EXT#@") && isAddress(c.text) })
 }
 
-// HasSecondaryAddresses reports whether an export from Microsoft 365 gives a user secondary addresses,
-// which are not imported.
+// HasSecondaryAddresses reports whether an export from Microsoft 365 gives a user secondary addresses;
+// see AddAliases.
 func (f *File) HasSecondaryAddresses() bool {
 	return len(f.columns.preferred) > 0 && slices.ContainsFunc(f.lines, func(line string) bool { return strings.Contains(line, "smtp:") })
 }

@@ -43,6 +43,7 @@ type Request struct {
 	Owner   covey.AccountID // the administrator, who alone can see the job
 	File    *userfile.File
 	Import  userfile.ImportFunc
+	Aliases userfile.AliasOps
 	Explain func(error) string // converts an error from Import to a text that the owner may see
 }
 
@@ -126,12 +127,18 @@ func (r *Runner) run(ctx context.Context, j *job, req Request) {
 	status := admin.ImportJob{Total: req.File.Accounts, Running: true}
 	publish := func(res admin.ImportResult) {
 		res.Errors = slices.Clone(res.Errors[:min(len(res.Errors), maxListed)])
+		res.AliasConflicts = slices.Clone(res.AliasConflicts[:min(len(res.AliasConflicts), maxListed)])
+		res.ExternalAddresses = slices.Clone(res.ExternalAddresses[:min(len(res.ExternalAddresses), maxListed)])
 		status.Result = res
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		j.status = status
 	}
 	res, err := req.File.SendWith(ctx, req.Import, publish)
+	if err == nil {
+		publish(res)
+		err = req.File.AddAliases(ctx, req.Aliases, &res)
+	}
 	if status.Running = false; err != nil {
 		status.Problem = req.Explain(err)
 	} else {

@@ -204,16 +204,22 @@ func (s *Service) CancelInvitation(ctx context.Context, id covey.AccountID) erro
 // Invitation returns an account's invitation in the local replica, or the zero value if it has none or
 // that has expired.
 func (s *Service) Invitation(id covey.AccountID) (Invitation, error) {
-	s.state.mu.Lock()
-	defer s.state.mu.Unlock()
-	if err := s.state.checkOpen(); err != nil {
-		return Invitation{}, err
-	}
-	i, err := s.state.db.invitation(id)
-	if err != nil || !s.now().Before(i.Expires) {
+	i, expired, err := s.UnusedInvitation(id)
+	if err != nil || expired {
 		return Invitation{}, err
 	}
 	return i, nil
+}
+
+// UnusedInvitation is like Invitation, but also returns one that has expired.
+func (s *Service) UnusedInvitation(id covey.AccountID) (i Invitation, expired bool, err error) {
+	s.state.mu.Lock()
+	defer s.state.mu.Unlock()
+	if err := s.state.checkOpen(); err != nil {
+		return Invitation{}, false, err
+	}
+	i, err = s.state.db.invitation(id)
+	return i, i.Account != 0 && !s.now().Before(i.Expires), err
 }
 
 // invitation returns the zero value if the account has no invitation that can be decoded.

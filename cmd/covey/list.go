@@ -23,6 +23,7 @@ type listing[T any] struct {
 	heading string
 	rows    func([]T) [][]string
 	order   func(a, b T) int // nil keeps the node's order, by name
+	skip    func(T) bool     // selects items to leave out; may be nil
 }
 
 // print prints all items whose names start with prefix.
@@ -42,6 +43,9 @@ func (l listing[T]) print(ctx context.Context, io stdio, f dataFlags, prefix str
 		}
 		if more = len(page) == limit; more {
 			after = l.name(page[len(page)-1])
+		}
+		if l.skip != nil {
+			page = slices.DeleteFunc(page, l.skip)
 		}
 		if l.order != nil {
 			if buffered = append(buffered, page...); more {

@@ -220,6 +220,9 @@ func (c *userShowCmd) Run(ctx context.Context, io stdio) error {
 	if !u.InvitationExpires.IsZero() {
 		fmt.Fprintln(io.out, "invitation: not used yet, expires", localTime(u.InvitationExpires))
 	}
+	if !u.InvitationExpired.IsZero() {
+		fmt.Fprintln(io.out, "invitation: expired", localTime(u.InvitationExpired))
+	}
 	if u.SecondFactor {
 		fmt.Fprintln(io.out, "two-factor authentication: on")
 	}
@@ -264,9 +267,13 @@ type userListCmd struct {
 
 	Search  *string `help:"Show the accounts that have these words in their name or address, ignoring case and accents, with their last login and two-factor status. An empty text matches all accounts." placeholder:"TEXT"`
 	Removed bool    `help:"List the removed accounts that can still be recovered, in the order of their removal."`
+	Invited bool    `help:"List the accounts that have not used their invitation link, and when it expires or expired."`
 }
 
 func (c *userListCmd) Run(ctx context.Context, io stdio) error {
+	if c.Invited {
+		return c.listInvited(ctx, io)
+	}
 	if c.Search != nil {
 		return c.search(ctx, io)
 	}
@@ -319,6 +326,8 @@ func loginCell(u admin.User) string {
 		return "blocked"
 	case u.Migrating:
 		return "migrating"
+	case u.AwaitsPassword:
+		return "invited"
 	}
 	return "yes"
 }

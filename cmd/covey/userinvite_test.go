@@ -45,7 +45,13 @@ func TestUserInvite(t *testing.T) {
 	if got := ok(t, "", "user", "show", ann); !strings.Contains(got, "invitation: not used yet") {
 		t.Errorf("before canceling:\n%s", got)
 	}
+	if got := ok(t, "", "user", "list", "--invited"); !regexp.MustCompile(ann + ` +invited +unused +\d{4}-`).MatchString(got) {
+		t.Errorf("invited accounts:\n%s", got)
+	}
 	ok(t, "", "user", "invite", ann, "--cancel")
+	if got := decoded[[]admin.User](t, "", "user", "list", "--invited"); len(got) != 1 || got[0].InvitationExpires.IsZero() {
+		t.Errorf("got invited accounts %+v, want only bob", got)
+	}
 	if got := ok(t, "", "user", "show", ann); strings.Contains(got, "invitation") {
 		t.Errorf("after canceling:\n%s", got)
 	}

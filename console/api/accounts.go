@@ -50,7 +50,7 @@ type account struct {
 	TwoFactor    bool              `json:"two_factor,omitempty" doc:"In lists, only with details."`
 	AppPasswords []string          `json:"app_passwords,omitempty" doc:"Their names. Not in lists."`
 
-	InvitationExpiresAt time.Time `json:"invitation_expires_at,omitzero" doc:"Present if the account has an unused invitation. Not in lists."`
+	InvitationExpiresAt time.Time `json:"invitation_expires_at,omitzero" doc:"Present if the account has an unused invitation."`
 }
 
 type forwarding struct {

@@ -144,7 +144,9 @@ type User struct {
 
 	Identities []Identity `json:"identities,omitempty"` // linked OpenID Connect users; omitted in lists
 
-	InvitationExpires time.Time `json:"invitation_expires,omitzero"` // zero unless it has an unused invitation; omitted in lists
+	InvitationExpires time.Time `json:"invitation_expires,omitzero"` // zero unless it has an unused invitation
+	InvitationExpired time.Time `json:"invitation_expired,omitzero"` // replaces InvitationExpires once that has passed
+	AwaitsPassword    bool      `json:"awaits_password,omitempty"`   // it was invited, and has no way to log in yet
 }
 
 // A Page requests part of a list that is sorted by name.

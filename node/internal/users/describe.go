@@ -56,11 +56,6 @@ func (s *Service) Details(ctx context.Context, name string) (admin.User, error) 
 	if err != nil {
 		return admin.User{}, err
 	}
-	invitation, err := s.cfg.Directory.Invitation(a.ID)
-	if err != nil {
-		return admin.User{}, err
-	}
-	u.InvitationExpires = invitation.Expires
 	if a.Migrating {
 		u.MigrationID = fmt.Sprintf("%x", a.SessionEpoch())
 	}
@@ -143,8 +138,29 @@ func (s *Service) describeUsers(ctx context.Context, accounts []directory.Accoun
 			Role:      naming.Role(s.cfg.Directory.Role(a.ID).Role),
 			Blocked:   s.cfg.Secure.BlockOf(a.ID),
 		}
+		if err := s.describeInvitation(ctx, a, &list[i]); err != nil {
+			return nil, err
+		}
 	}
 	return list, nil
+}
+
+func (s *Service) describeInvitation(ctx context.Context, a directory.Account, u *admin.User) error {
+	invitation, expired, err := s.cfg.Directory.UnusedInvitation(a.ID)
+	switch {
+	case err != nil || invitation.Account == 0:
+		return err
+	case expired:
+		u.InvitationExpired = invitation.Expires
+	default:
+		u.InvitationExpires = invitation.Expires
+	}
+	c, err := s.cfg.Directory.Credentials(ctx, a.Address)
+	if admin.NotFound(err) { // just renamed or removed
+		return nil
+	}
+	u.AwaitsPassword = c.Hash == "" && len(c.Identities()) == 0
+	return err
 }
 
 func (s *Service) describeUser(ctx context.Context, a directory.Account) (admin.User, error) {

@@ -20,6 +20,11 @@ type checkCmd struct {
 	Cluster bool `help:"Instead of checking the data directory, compare the replicas of every shard with each other. Requires a running node."`
 }
 
+// Help implements kong.HelpProvider.
+func (checkCmd) Help() string {
+	return `On a running node, each shard pauses while its database is checked: it neither accepts nor serves mail, for a time in proportion to its messages. Choose a quiet time, or stop one node of a cluster and check it offline. This does not apply to --cluster.`
+}
+
 // Run checks the data directory. If a node is running on it, the node does the check.
 func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 	if c.Cluster {
@@ -32,7 +37,7 @@ func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("data directory %s does not exist", dir)
 	}
-	res, err := c.check(ctx, dir)
+	res, err := c.check(ctx, io, dir)
 	if err != nil {
 		return err
 	}
@@ -52,11 +57,14 @@ func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 	return nil
 }
 
-func (c *checkCmd) check(ctx context.Context, dir string) (admin.CheckResult, error) {
+func (c *checkCmd) check(ctx context.Context, io stdio, dir string) (admin.CheckResult, error) {
 	cfg := node.DefaultConfig(dir, 0)
 	res, err := node.Check(ctx, cfg)
 	if !errors.Is(err, node.ErrLocked) {
 		return res, err
+	}
+	if !c.JSON {
+		io.warn("the node is running: each shard pauses, and neither accepts nor serves mail, while its database is checked")
 	}
 	client := admin.NewClient(filepath.Clean(dir))
 	defer client.Close()

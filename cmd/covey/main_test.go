@@ -129,8 +129,8 @@ func TestCommands(t *testing.T) {
 			t.Errorf("status does not say %q:\n%s", want, text)
 		}
 	}
-	if got := ok(t, "", at("check")...); got != "2 shards, 0 B of messages checked\n" {
-		t.Errorf("check: %q", got)
+	if got := covey(t, "", at("check")...); got.code != 0 || got.out != "2 shards, 0 B of messages checked\n" || !strings.Contains(got.err, "each shard pauses") {
+		t.Errorf("check: %+v", got)
 	}
 	if res := decoded[admin.CheckResult](t, "", at("check")...); res.Shards != 2 || len(res.Problems) != 0 {
 		t.Errorf("check --json: %+v", res)

@@ -33,7 +33,7 @@ func (s *Service) Answer(ctx context.Context, a Answer) error {
 	if err := s.cfg.Room(); err != nil {
 		return err
 	}
-	held := s.largestDelivery()
+	held := s.lists.largestDelivery()
 	defer held.Release()
 	to, err := s.recipientAt(held.Attach(ctx), a.To, a.Received)
 	if errors.Is(err, covey.Denied) { // an external domain

@@ -33,6 +33,12 @@ const (
 	expansionPortion = 4
 )
 
+// A listExpander expands large lists within the memory budget.
+type listExpander struct {
+	s                            *Service
+	lookupMemory, deliveryMemory *memory.Portion // of Config.ExpansionMemory
+}
+
 // A collapsedList is what a transaction needs to know about a recipient until it is expanded again.
 type collapsedList struct {
 	shards    []covey.ShardID // where the message may be needed
@@ -51,12 +57,12 @@ var errListChanged = covey.Errorf(covey.Unavailable, "a list changed while the m
 // For a list, the result may have no Targets, and Deliver then looks them up. If there is no memory
 // to expand a list, the error is Unavailable.
 func (s *Service) RecipientFor(ctx context.Context, to covey.Address, user *directory.Account, earlier []Recipient) (Recipient, error) {
-	held := s.lookupMemory.OnDemand(lookupBytes)
+	held := s.lists.lookupMemory.OnDemand(lookupBytes)
 	defer held.Release()
 	ctx = held.Attach(ctx)
 	resolve := s.Recipient
 	if user != nil {
-		resolve = s.submittedRecipient
+		resolve = s.checks.submittedRecipient
 	}
 	r, err := resolve(ctx, to)
 	if err != nil {
@@ -141,7 +147,7 @@ func (p *plan) addCollapsed(e Envelope) {
 
 // replan expands the collapsed recipients of a message that has been uploaded to the given shards, and
 // returns its final plans. It reserves held first.
-func (s *Service) replan(ctx context.Context, e *Envelope, uploaded []covey.ShardID, held *memory.OnDemand) (*plan, *spamPlan, error) {
+func (l *listExpander) replan(ctx context.Context, e *Envelope, uploaded []covey.ShardID, held *memory.OnDemand) (*plan, *spamPlan, error) {
 	if e.Verdict != nil { // it can wait for the sender's name servers
 		v, err := e.Verdict(ctx)
 		if err != nil {
@@ -154,11 +160,11 @@ func (s *Service) replan(ctx context.Context, e *Envelope, uploaded []covey.Shar
 	}
 	e.Recipients = slices.Clone(e.Recipients) // the caller keeps the original beyond the reservation
 	for i := range e.Recipients {
-		if err := s.expandAgain(ctx, &e.Recipients[i]); err != nil {
+		if err := l.expandAgain(ctx, &e.Recipients[i]); err != nil {
 			return nil, nil, err
 		}
 	}
-	p, err := s.makePlan(*e)
+	p, err := l.s.makePlan(*e)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -171,16 +177,16 @@ func (s *Service) replan(ctx context.Context, e *Envelope, uploaded []covey.Shar
 
 // expandAgain restores the destinations of r if it is collapsed. All errors are temporary, so that an
 // address that no longer exists is rejected on its own when the sender retries.
-func (s *Service) expandAgain(ctx context.Context, r *Recipient) error {
+func (l *listExpander) expandAgain(ctx context.Context, r *Recipient) error {
 	if r.collapsed == nil {
 		return nil
 	}
-	now, err := s.expand(ctx, r.Address)
+	now, err := l.s.expand(ctx, r.Address)
 	if err == nil {
 		now.down = r.down
 		now.shared = now.shared || r.shared
-		s.findFullAccounts(&now)
-		err = s.addSpamRoute(ctx, r.Address, &now)
+		l.s.checks.findFullAccounts(&now)
+		err = l.s.checks.addSpamRoute(ctx, r.Address, &now)
 	}
 	if err != nil {
 		return covey.Errorf(covey.Unavailable, "expand %s again: %v", r.Address, err)
@@ -193,13 +199,13 @@ func (s *Service) expandAgain(ctx context.Context, r *Recipient) error {
 }
 
 // largestDelivery prepares the reservation for a recipient that may turn out to be a list of any size.
-func (s *Service) largestDelivery() *memory.OnDemand {
-	return s.deliveryMemory.OnDemand(directory.MaxMembers * destinationBytes)
+func (l *listExpander) largestDelivery() *memory.OnDemand {
+	return l.deliveryMemory.OnDemand(directory.MaxMembers * destinationBytes)
 }
 
 // reserveQueued returns the reservation for delivering a queued message. It is already made if the
 // queue has recorded many destinations, and is otherwise left to their expansion.
-func (s *Service) reserveQueued(ctx context.Context, m *storage.OutgoingMessage) (*memory.OnDemand, error) {
+func (l *listExpander) reserveQueued(ctx context.Context, m *storage.OutgoingMessage) (*memory.OnDemand, error) {
 	n := 0
 	for i := range m.Recipients {
 		if to := m.Recipients[i].Forward.Resolution; to != nil {
@@ -207,8 +213,8 @@ func (s *Service) reserveQueued(ctx context.Context, m *storage.OutgoingMessage)
 		}
 	}
 	if n <= maxKept {
-		return s.largestDelivery(), nil
+		return l.largestDelivery(), nil
 	}
-	held := s.deliveryMemory.OnDemand(int64(n) * destinationBytes)
+	held := l.deliveryMemory.OnDemand(int64(n) * destinationBytes)
 	return held, held.Reserve(ctx)
 }

@@ -92,7 +92,7 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	if err != nil {
 		return Receipt{}, err
 	}
-	if err := s.checkAnyShard(ctx, p); err != nil {
+	if err := s.checks.checkAnyShard(ctx, p); err != nil {
 		return Receipt{}, err
 	}
 	ifSpam, shards := p.planSpam(e)
@@ -105,9 +105,9 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 		e.Parsed(up.Summary())
 	}
 	if slices.ContainsFunc(e.Recipients, isCollapsed) {
-		held := s.deliveryMemory.OnDemand(int64(totalSize(e.Recipients)) * destinationBytes)
+		held := s.lists.deliveryMemory.OnDemand(int64(totalSize(e.Recipients)) * destinationBytes)
 		defer held.Release()
-		if p, ifSpam, err = s.replan(ctx, &e, shards, held); err != nil {
+		if p, ifSpam, err = s.lists.replan(ctx, &e, shards, held); err != nil {
 			return Receipt{}, err
 		}
 	}
@@ -123,7 +123,7 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 		e.Recipients, p.parts = ifSpam.recipients, ifSpam.parts
 		p.addFields()
 	}
-	if err := s.handleMigrating(p, &e); err != nil {
+	if err := s.checks.handleMigrating(p, &e); err != nil {
 		return Receipt{}, err
 	}
 	summary := up.Summary()

@@ -108,8 +108,8 @@ type Service struct {
 	open            *openDeliveries
 	localDeliveries localDeliveryList
 	limiter         *rateLimiter
-
-	lookupMemory, deliveryMemory *memory.Portion // of Config.ExpansionMemory
+	checks          recipientChecker
+	lists           listExpander
 }
 
 // New returns a Service. It does no I/O.
@@ -136,8 +136,10 @@ func New(cfg Config) *Service {
 		cfg.Now = time.Now
 	}
 	s := &Service{cfg: cfg, confirmations: newConfirmations(), open: newOpenDeliveries(), limiter: &rateLimiter{used: make(map[covey.AccountID]*usage)}}
-	s.lookupMemory = cfg.ExpansionMemory.Portion(expansionPortion)
-	s.deliveryMemory = cfg.ExpansionMemory.Portion(expansionPortion)
+	s.checks.s = s
+	s.lists.s = s
+	s.lists.lookupMemory = cfg.ExpansionMemory.Portion(expansionPortion)
+	s.lists.deliveryMemory = cfg.ExpansionMemory.Portion(expansionPortion)
 	if cfg.Outgoing != nil {
 		s.limiter.limit = cfg.Outgoing.HourlyRecipients
 	}
@@ -176,12 +178,12 @@ func (s *Service) recipientAt(ctx context.Context, to covey.Address, when time.T
 	switch {
 	case err != nil:
 	case r.shared:
-		err = s.checkMembers(ctx, &r)
+		err = s.checks.checkMembers(ctx, &r)
 	default:
-		err = s.checkTargets(ctx, &r)
+		err = s.checks.checkTargets(ctx, &r)
 	}
 	if err == nil {
-		err = s.addSpamRoute(ctx, to, &r)
+		err = s.checks.addSpamRoute(ctx, to, &r)
 	}
 	if err != nil {
 		return Recipient{}, err
@@ -189,15 +191,18 @@ func (s *Service) recipientAt(ctx context.Context, to covey.Address, when time.T
 	return r, nil
 }
 
+// A recipientChecker finds out which accounts of a recipient can receive mail now.
+type recipientChecker struct{ s *Service }
+
 // checkTargets returns an error unless all of a recipient's accounts can receive mail.
-func (s *Service) checkTargets(ctx context.Context, r *Recipient) error {
+func (c *recipientChecker) checkTargets(ctx context.Context, r *Recipient) error {
 	for _, t := range r.Targets {
 		err := t.CheckMigrating()
 		if err == nil {
-			err = s.checkShard(ctx, t.Shard)
+			err = c.checkShard(ctx, t.Shard)
 		}
 		if err == nil && r.keepsCopy(t.ID) {
-			err = s.checkQuota(t)
+			err = c.checkQuota(t)
 		}
 		if err != nil {
 			return err
@@ -207,9 +212,9 @@ func (s *Service) checkTargets(ctx context.Context, r *Recipient) error {
 }
 
 // checkMigrating returns an error if one of the accounts has started migrating since it was resolved.
-func (s *Service) checkMigrating(targets []directory.Account) error {
+func (c *recipientChecker) checkMigrating(targets []directory.Account) error {
 	for _, t := range targets {
-		if err := s.cfg.CheckMigrating(t.ID); err != nil {
+		if err := c.s.cfg.CheckMigrating(t.ID); err != nil {
 			return err
 		}
 	}
@@ -218,11 +223,11 @@ func (s *Service) checkMigrating(targets []directory.Account) error {
 
 // checkQuota compares an account's usage with its quota. This is the only quota check, because a
 // message is never rejected for quota after its data has been received.
-func (s *Service) checkQuota(t directory.Account) error {
+func (c *recipientChecker) checkQuota(t directory.Account) error {
 	if t.Quota == 0 {
 		return nil
 	}
-	used, err := s.used(t)
+	used, err := c.used(t)
 	if err == nil && used >= t.Quota {
 		err = covey.Errorf(covey.OverQuota, "%w", &QuotaError{t.Address, used, t.Quota})
 	}
@@ -241,10 +246,10 @@ func (e *QuotaError) Error() string {
 }
 
 // used returns the storage used by an account, according to this node's latest information.
-func (s *Service) used(t directory.Account) (int64, error) {
-	r, err := s.cfg.Shards.Local(t.Shard)
+func (c *recipientChecker) used(t directory.Account) (int64, error) {
+	r, err := c.s.cfg.Shards.Local(t.Shard)
 	if errors.Is(err, covey.Unavailable) { // no replica on this node
-		return s.cfg.Used(t.Shard, t.ID), nil
+		return c.s.cfg.Used(t.Shard, t.ID), nil
 	}
 	if err != nil {
 		return 0, err

@@ -138,23 +138,23 @@ func (r *route) keepsCopy(id covey.AccountID) bool {
 
 // checkStillOpen returns an error if a recipient has started migrating since RCPT. The members of a
 // shared recipient wait on their own instead.
-func (s *Service) checkStillOpen(r *Recipient) error {
+func (c *recipientChecker) checkStillOpen(r *Recipient) error {
 	if r.shared {
 		return nil
 	}
-	return s.checkMigrating(r.Targets)
+	return c.checkMigrating(r.Targets)
 }
 
 // checkShard returns an error if a shard cannot accept mail now.
-func (s *Service) checkShard(ctx context.Context, id covey.ShardID) error {
-	if err := s.cfg.Reachable(ctx, id); err != nil {
+func (c *recipientChecker) checkShard(ctx context.Context, id covey.ShardID) error {
+	if err := c.s.cfg.Reachable(ctx, id); err != nil {
 		return err
 	}
-	return s.cfg.Mailboxes.Room(id)
+	return c.s.cfg.Mailboxes.Room(id)
 }
 
 // findDownShards sets r.down.
-func (s *Service) findDownShards(ctx context.Context, r *Recipient) {
+func (c *recipientChecker) findDownShards(ctx context.Context, r *Recipient) {
 	var shards []covey.ShardID
 	for _, t := range r.Targets {
 		if !slices.Contains(shards, t.Shard) {
@@ -164,7 +164,7 @@ func (s *Service) findDownShards(ctx context.Context, r *Recipient) {
 	errs := make([]error, len(shards))
 	var wg sync.WaitGroup
 	for i, id := range shards {
-		wg.Go(func() { errs[i] = s.checkShard(ctx, id) })
+		wg.Go(func() { errs[i] = c.checkShard(ctx, id) })
 	}
 	wg.Wait()
 	r.down = make(map[covey.ShardID]error)
@@ -177,8 +177,8 @@ func (s *Service) findDownShards(ctx context.Context, r *Recipient) {
 
 // checkMembers records which accounts of a shared recipient cannot receive mail now. It fails only
 // if no destination can.
-func (s *Service) checkMembers(ctx context.Context, r *Recipient) error {
-	s.findDownShards(ctx, r)
+func (c *recipientChecker) checkMembers(ctx context.Context, r *Recipient) error {
+	c.findDownShards(ctx, r)
 	r.full = make(map[covey.AccountID]error)
 	var last error
 	usable := false
@@ -187,7 +187,7 @@ func (s *Service) checkMembers(ctx context.Context, r *Recipient) error {
 			continue
 		}
 		if last = t.CheckMigrating(); last == nil {
-			if last = s.checkQuota(t); errors.Is(last, covey.OverQuota) {
+			if last = c.checkQuota(t); errors.Is(last, covey.OverQuota) {
 				r.full[t.ID] = last
 			}
 		}

@@ -40,7 +40,7 @@ func (s *Service) DeliverHere(ctx context.Context, shard covey.ShardID, m *stora
 
 // deliverGroup is like DeliverHere for recipients that have the same result from redirectedBy.
 func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage) []error {
-	held, reserveErr := s.reserveQueued(ctx, m)
+	held, reserveErr := s.lists.reserveQueued(ctx, m)
 	if reserveErr != nil {
 		return slices.Repeat([]error{reserveErr}, len(m.Recipients))
 	}
@@ -100,7 +100,7 @@ func (s *Service) queuedRecipient(ctx context.Context, a storage.Addressee, acce
 			err = member.CheckMigrating()
 		}
 		if err == nil {
-			err = s.checkQuota(member)
+			err = s.checks.checkQuota(member)
 		}
 		via, _ := covey.ParseAddress(f.Via) // only for X-Original-To
 		return Recipient{Address: via, Targets: []directory.Account{member}}, err
@@ -113,12 +113,12 @@ func (s *Service) queuedRecipient(ctx context.Context, a storage.Addressee, acce
 		return r, covey.Errorf(covey.NotFound, "%v", ErrMembersOnly)
 	}
 	if r.Notify = a.Notify; a.Forwarded() && !r.shared {
-		return r, s.checkTargets(ctx, &r)
+		return r, s.checks.checkTargets(ctx, &r)
 	}
 	if s.forwards() { // otherwise the quota was checked when the message was accepted
-		s.findFullAccounts(&r)
+		s.checks.findFullAccounts(&r)
 	}
-	err = s.checkStillOpen(&r)
+	err = s.checks.checkStillOpen(&r)
 	if err == nil && !r.shared && len(r.full) > 0 {
 		err = r.full[r.Targets[0].ID]
 	}

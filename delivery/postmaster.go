@@ -117,5 +117,5 @@ func (s *Service) queuedPostmaster(ctx context.Context, a storage.Addressee, acc
 	case r.awaits != 0:
 		return r, errNoPostmaster
 	}
-	return r, s.checkStillOpen(&r)
+	return r, s.checks.checkStillOpen(&r)
 }

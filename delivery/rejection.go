@@ -158,5 +158,5 @@ func (s *Service) noticeRecipient(ctx context.Context, r Rejection) (Recipient, 
 	if len(x.Accounts) > 0 {
 		accounts = x.Accounts
 	}
-	return Recipient{Address: accounts[0].Address, Targets: accounts}, errors.Join(err, s.checkMigrating(accounts))
+	return Recipient{Address: accounts[0].Address, Targets: accounts}, errors.Join(err, s.checks.checkMigrating(accounts))
 }

@@ -148,7 +148,7 @@ func spamField(m *storage.OutgoingMessage) []byte {
 
 // reportTo delivers a notification to accounts, even if they are over quota.
 func (s *Service) reportTo(ctx context.Context, shard covey.ShardID, accounts []directory.Account, text io.Reader, about storage.Report) error {
-	if err := s.checkMigrating(accounts); err != nil {
+	if err := s.checks.checkMigrating(accounts); err != nil {
 		return err
 	}
 	cmd := storage.Deliver{Reports: []storage.Report{about}}

@@ -20,15 +20,15 @@ func (s *Service) clusterDecision(from string, summary *message.Summary, r inbou
 }
 
 // addSpamRoute sets r.direct and r.ifSpam if an account forwards to a local address.
-func (s *Service) addSpamRoute(ctx context.Context, to covey.Address, r *Recipient) error {
+func (c *recipientChecker) addSpamRoute(ctx context.Context, to covey.Address, r *Recipient) error {
 	if !r.localForward {
 		return nil
 	}
-	direct, err := s.cfg.Forward.Directory.Members(ctx, to)
+	direct, err := c.s.cfg.Forward.Directory.Members(ctx, to)
 	if err != nil {
 		return err
 	}
-	r.ifSpam = s.spamRecipient(ctx, *r, direct)
+	r.ifSpam = c.spamRecipient(ctx, *r, direct)
 	r.direct = &direct
 	return nil
 }
@@ -36,7 +36,7 @@ func (s *Service) addSpamRoute(ctx context.Context, to covey.Address, r *Recipie
 // spamRecipient returns r without the destinations that it reaches through an account's forwarding
 // to a local address. It returns nil if a forwarding account cannot receive mail now, because that
 // must not delay the mail that is not spam. x has the members of r.
-func (s *Service) spamRecipient(ctx context.Context, r Recipient, x directory.Expansion) *Recipient {
+func (c *recipientChecker) spamRecipient(ctx context.Context, r Recipient, x directory.Expansion) *Recipient {
 	if len(x.Accounts) == 0 {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (s *Service) spamRecipient(ctx context.Context, r Recipient, x directory.Ex
 	}
 	r.shared = r.shared || len(x.Accounts)+len(x.External) > 1
 	for _, t := range x.Accounts {
-		if !r.shared && t.Migrating || !checked[t.Shard] && s.checkShard(ctx, t.Shard) != nil {
+		if !r.shared && t.Migrating || !checked[t.Shard] && c.checkShard(ctx, t.Shard) != nil {
 			return nil
 		}
 		members[t.ID], checked[t.Shard] = true, true

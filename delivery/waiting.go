@@ -16,29 +16,29 @@ import (
 // of a list: the message is accepted, and that account's copy waits in a queue.
 
 // submittedRecipient is like Recipient for a sender who has logged in.
-func (s *Service) submittedRecipient(ctx context.Context, to covey.Address) (Recipient, error) {
-	if !s.forwards() {
-		return s.Recipient(ctx, to)
+func (c *recipientChecker) submittedRecipient(ctx context.Context, to covey.Address) (Recipient, error) {
+	if !c.s.forwards() {
+		return c.s.Recipient(ctx, to)
 	}
-	r, err := s.expand(ctx, to)
+	r, err := c.s.expand(ctx, to)
 	if err != nil {
 		return Recipient{}, err
 	}
-	s.findDownShards(ctx, &r)
+	c.findDownShards(ctx, &r)
 	// Only an account's own shard can queue the forwards that depend on it.
 	if _, judge := r.forwardShard(); judge == 0 && len(r.Targets) > 0 && len(r.forwards) > 0 {
 		return Recipient{}, r.down[r.Targets[0].Shard]
 	}
-	s.findFullAccounts(&r)
+	c.findFullAccounts(&r)
 	r.shared = r.shared || len(r.down)+len(r.full) > 0 // for migrating accounts, see handleMigrating
-	return r, s.addSpamRoute(ctx, to, &r)
+	return r, c.addSpamRoute(ctx, to, &r)
 }
 
 // findFullAccounts sets r.full. An account whose usage cannot be read does not count as full.
-func (s *Service) findFullAccounts(r *Recipient) {
+func (c *recipientChecker) findFullAccounts(r *Recipient) {
 	r.full = nil
 	for _, t := range r.Targets {
-		err := s.checkQuota(t)
+		err := c.checkQuota(t)
 		if !errors.Is(err, covey.OverQuota) || !r.shared && !r.keepsCopy(t.ID) {
 			continue
 		}
@@ -51,23 +51,23 @@ func (s *Service) findFullAccounts(r *Recipient) {
 
 // checkAnyShard returns an error if RCPT found none of the plan's shards available and that is still
 // so, because then no shard can queue the message for the others.
-func (s *Service) checkAnyShard(ctx context.Context, p *plan) error {
+func (c *recipientChecker) checkAnyShard(ctx context.Context, p *plan) error {
 	if len(p.parts) == 0 || slices.ContainsFunc(p.parts, func(d part) bool { return d.down == nil }) {
 		return nil
 	}
-	return s.checkShard(ctx, p.parts[0].shard)
+	return c.checkShard(ctx, p.parts[0].shard)
 }
 
 // handleMigrating deals with the recipients that are migrating once the data has been read, which may
 // be long after RCPT. Without a login, a recipient that has a reply of its own is
 // deferred. The copies of the others wait, so that they delay nobody else.
-func (s *Service) handleMigrating(p *plan, e *Envelope) error {
+func (c *recipientChecker) handleMigrating(p *plan, e *Envelope) error {
 	for i := range e.Recipients {
-		err := s.checkStillOpen(&e.Recipients[i])
+		err := c.checkStillOpen(&e.Recipients[i])
 		if err == nil {
 			continue
 		}
-		if !s.forwards() || e.Submission == nil && len(e.Recipients) == 1 {
+		if !c.s.forwards() || e.Submission == nil && len(e.Recipients) == 1 {
 			return err
 		}
 		e.Recipients = slices.Clone(e.Recipients) // the original is the caller's

@@ -3,6 +3,7 @@ package naming
 import (
 	"context"
 	"errors"
+	"net/url"
 	"strings"
 
 	"github.com/covey-mail/covey"
@@ -14,7 +15,8 @@ import (
 func LooksLikePattern(addr covey.Address) bool {
 	local := addr.Local
 	has := func(text string) bool { return strings.Contains(local, text) }
-	wildcard := strings.ContainsAny(local, "*%?") || has(".+")
+	_, strayPercent := url.PathUnescape(local) // in a%2Fb, the % is an escape and not a wildcard
+	wildcard := has("*") || has(".+") || strayPercent != nil || strings.Trim(local, "?") != local
 	delimited := len(local) > 2 && local[0] == '/' && local[len(local)-1] == '/'
 	anchored := strings.HasPrefix(strings.TrimPrefix(local, "/"), "^")
 	alternatives := has("[") && has("]") || has("(") && has("|")

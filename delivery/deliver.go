@@ -210,7 +210,7 @@ func (s *Service) receive(ctx context.Context, e Envelope, up *mailbox.Upload, d
 func (s *Service) makePlan(e Envelope) (*plan, error) {
 	p := &plan{from: e.From.String(), listsAddresses: len(e.Recipients) > 1 && s.cfg.Forward.listsAddresses()}
 	if e.Submission != nil {
-		p.delegate = s.delegateOf(e.Submission)
+		p.delegate = s.cfg.Forward.delegateOf(e.Submission)
 		p.queueAll = s.queuesAll(e)
 		p.resolve = p.queueAll && s.recordsOwners()
 	}

@@ -17,16 +17,19 @@ import (
 
 // This file records whose holds cover a queued recipient, and returns held forwards to their mailbox.
 
+// A ForwardGuard applies sending limits and holds to the mail that users forward. It requires Config.Forward.
+type ForwardGuard struct{ Service *Service }
+
 var errOnHold = covey.Errorf(covey.Denied, "the account's outbound mail is on hold")
 
-// recordsCauses reports whether all nodes support storage.Cause.
-func (s *Service) recordsCauses() bool {
-	return s.cfg.Forward != nil && feature.WiderHolds.On(s.cfg.Forward.Directory.Level())
+// recordsCauses reports whether all nodes support storage.Cause. c may be nil.
+func (c *ForwardConfig) recordsCauses() bool {
+	return c != nil && feature.WiderHolds.On(c.Directory.Level())
 }
 
 // delegateOf returns the delegate to record as the writer of a message, or 0.
-func (s *Service) delegateOf(sub *Submission) covey.AccountID {
-	if sub.Account.Delegate == nil || !s.recordsCauses() {
+func (c *ForwardConfig) delegateOf(sub *Submission) covey.AccountID {
+	if sub.Account.Delegate == nil || !c.recordsCauses() {
 		return 0
 	}
 	return sub.Account.Delegate.ID
@@ -51,7 +54,7 @@ func writerOf(fields []byte) covey.AccountID {
 // cause returns the users behind a forward. An account's forwarding that an administrator set has none.
 func (f *forwarder) cause(to directory.Forward) storage.Cause {
 	byAdministrator := to.Account != 0 && to.ChosenBy == 0
-	if byAdministrator || !f.s.recordsCauses() {
+	if byAdministrator || !f.s.cfg.Forward.recordsCauses() {
 		return storage.Cause{}
 	}
 	return storage.Cause{Writer: writerOf(f.fields), Forwarder: to.ChosenBy}
@@ -75,7 +78,8 @@ const unfilteredInbox = "Inbox"
 // forwarded it to one of m.Recipients without keeping a copy. Call it before removing those recipients; until
 // then, it is idempotent. It ignores the quota and the account's filters, which may be a thief's. The shard
 // that holds the queue must have a replica on this node.
-func (s *Service) ReturnForwarded(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage, id covey.AccountID) error {
+func (g ForwardGuard) ReturnForwarded(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage, id covey.AccountID) error {
+	s := g.Service
 	isOnlyCopy := func(r storage.OutgoingRecipient) bool {
 		f := &r.Forward
 		kept := f.Cause.Kept || f.Judge == id && !f.NoCopy

@@ -30,7 +30,7 @@ func wantsBounce(n Notify) bool { return n == 0 || n&NotifyFailure != 0 }
 // submitterFields returns the submitterField for an account, or nil if nothing can need it. The delegate
 // is 0 unless the account is a shared mailbox.
 func (s *Service) submitterFields(from string, id, delegate covey.AccountID, bounces bool) []byte {
-	needed := from != "" || s.recordsCauses() // the null sender gets no notice
+	needed := from != "" || s.cfg.Forward.recordsCauses() // the null sender gets no notice
 	if id == 0 || !needed || s.cfg.RejectSupported == nil || !s.cfg.RejectSupported() {
 		return nil
 	}

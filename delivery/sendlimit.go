@@ -77,7 +77,8 @@ const countTimeout = 500 * time.Millisecond
 
 // AdmitRedirect counts a redirect that the Redirector allows against the limits of the user who wrote the
 // message, if any. After an error, the message must stay in the account.
-func (s *Service) AdmitRedirect(ctx context.Context, r Redirect) error {
+func (g ForwardGuard) AdmitRedirect(ctx context.Context, r Redirect) error {
+	s := g.Service
 	writer := writerOf(r.Prefix)
 	if writer == 0 || s.cfg.Outgoing == nil || s.cfg.Outgoing.Limiter == nil {
 		return nil

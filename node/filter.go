@@ -31,7 +31,7 @@ func (n *Node) newFilterer() *filter.Sorter {
 		Redirect: func(ctx context.Context, r delivery.Redirect) (storage.Addressee, error) {
 			to, err := delivery.Redirector{Directory: e.directory, Outbound: n.outboundEnabled, Hostnames: n.hostnames}.Addressee(ctx, r)
 			if service := n.startedDelivery.Load(); err == nil && service != nil {
-				err = service.AdmitRedirect(ctx, r)
+				err = delivery.ForwardGuard{Service: service}.AdmitRedirect(ctx, r)
 			}
 			return to, err
 		},

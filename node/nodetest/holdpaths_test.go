@@ -33,7 +33,7 @@ func newSuspect(t *testing.T, f forwarding, name string) *suspect {
 	f.t = t
 	s := &suspect{
 		forwarding: &f, n: f.Nodes()[0], name: name, user: name + "@example.org",
-		colleague: name + ".colleague@example.org", list: name + ".list@example.org", out: name + "@good.example",
+		colleague: name + ".colleague@example.org", list: name + ".list@example.org", out: "to." + name + "@good.example",
 	}
 	for _, user := range []string{s.user, s.colleague} {
 		MustRun(t, s.n, ops.UserAdd, admin.UserRequest{Address: user, Password: new("secret")})
@@ -197,18 +197,14 @@ func TestWaysOut(t *testing.T) {
 				t.Errorf("removed %d recipients, want %d", got, tt.held)
 			}
 			s.awaitEmptyQueue()
-			if got := s.inInbox(); got != tt.inInbox {
+			if got := s.count(s.user, "INBOX", s.name+" SUBJECT "+s.name); got != tt.inInbox {
 				t.Errorf("the Inbox has %d copies, want %d", got, tt.inInbox)
 			}
-			if copies, _ := s.received(); copies[s.out] != 1-tt.held {
-				t.Errorf("%d copies have left", copies[s.out])
+			if copies := s.remote.Copies(s.out, ""); copies != 1-tt.held {
+				t.Errorf("%d copies have left", copies)
 			}
 		})
 	}
-}
-
-func (s *suspect) inInbox() int {
-	return s.count(s.user, "INBOX", s.name+" SUBJECT "+s.name)
 }
 
 func TestHoldKeepsNewMailInTheMailbox(t *testing.T) {
@@ -222,8 +218,14 @@ func TestHoldKeepsNewMailInTheMailbox(t *testing.T) {
 		s.hold(s.user)
 		setup(s)
 		s.receive("\r\nduring")
-		if s.inInbox() != 1 || s.queued(s.n, admin.OutgoingRequest{To: s.out}) != 0 {
-			t.Errorf("%s: the message is queued, or is not in the Inbox", name)
+		folder := "INBOX"
+		if name == "reject" { // as whenever the sender cannot be notified
+			folder = "Trash"
+		}
+		kept := s.count(s.user, folder, "during FROM "+s.out)
+		queued := s.queued(s.n, admin.OutgoingRequest{To: s.out})
+		if kept != 1 || queued != 0 {
+			t.Errorf("%s: %d copies kept and %d queued, want 1 and 0", name, kept, queued)
 		}
 		MustRun(t, s.n, ops.SendingRelease, admin.Name{Name: s.user})
 		s.receive("\r\nafter")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
@@ -99,7 +100,8 @@ func (s *Service) changeOne(ctx context.Context, r *admin.OutgoingRequest, m *st
 		return s.withdraw(ctx, r.Shard, m)
 	}
 	if r.Change == admin.DropOutgoing && r.Author != 0 {
-		if err := s.cfg.Delivery.ReturnForwarded(ctx, r.Shard, m, r.Author); err != nil {
+		guard := delivery.ForwardGuard{Service: s.cfg.Delivery}
+		if err := guard.ReturnForwarded(ctx, r.Shard, m, r.Author); err != nil {
 			m.Recipients = nil
 			return fmt.Errorf("return message %s to the mailbox that forwarded it: %w", m.ID, err)
 		}

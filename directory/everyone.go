@@ -58,9 +58,12 @@ func (s *Service) AutomaticLists(a Account) (list []covey.Address, _ error) {
 // enabledAccounts returns the accounts of a domain that are not disabled. It stops at one more than
 // MaxMembers. The slice is shared and must not be modified.
 func (s *State) enabledAccounts(domain string) ([]Account, error) {
-	s.viewMu.Lock()
-	list, ok := s.everyone.Load(domain)
-	s.viewMu.Unlock()
+	cached := func() ([]Account, bool) {
+		s.viewMu.Lock()
+		defer s.viewMu.Unlock()
+		return s.everyone.Load(domain)
+	}
+	list, ok := cached()
 	if ok {
 		return list, nil
 	}
@@ -68,6 +71,9 @@ func (s *State) enabledAccounts(domain string) ([]Account, error) {
 	defer s.mu.Unlock()
 	if err := s.checkOpen(); err != nil {
 		return nil, err
+	}
+	if list, ok := cached(); ok { // lookups that missed the cache together share one copy
+		return list, nil
 	}
 	// A withdrawn account is always disabled.
 	err := s.db.query("SELECT "+accountColumns+" FROM account WHERE domain = ?+0 AND NOT disabled ORDER BY local LIMIT ?+0",

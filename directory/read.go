@@ -148,6 +148,9 @@ func (s *State) readAndCache(addr covey.Address) (row, error) {
 		s.secrets.Store(r.account.ID, secret{r.account.Hash, r.account.Verifier, r.account.Authenticators})
 	}
 	if len(r.targets) > MaxTargets {
+		if a, ok := s.lists.Load(addr); ok { // lookups that missed the cache together share one copy
+			r.targets, r.bindings = a.targets, a.bindings
+		}
 		s.lists.Store(addr, r.alias())
 	} else if r.targets != nil {
 		s.targets.Store(addr, r.alias())

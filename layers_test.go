@@ -90,6 +90,7 @@ var layers = map[string]int{
 	"internal/admin/setupfile":    10,
 	"node/internal/peers":         10,
 	"node/internal/probe":         10,
+	"node/internal/quotawarn":     10,
 	"node/internal/stablename":    10,
 	"node/internal/dnscheck":      11,
 	"node/internal/undelete":      11,

@@ -152,6 +152,7 @@ func accountRoutes() []route {
 		get("/accounts/import/status", admin.UserImport, r.showImportStatus),
 		post("/accounts/import/invitations", admin.UserInviteAll, r.downloadInvitations, r.showImportStatus),
 		get("/accounts/removed", admin.UserRemoved, r.showRemovedAccounts),
+		get("/accounts/nearly-full", admin.UserNearlyFull, showNearlyFull),
 		post("/accounts/revive", admin.UserRevive, r.reviveAccount, nil),
 		post("/accounts/purge", admin.UserPurge, r.purgeAccount, nil),
 		get("/accounts/show", admin.UserShow, r.showAccount),

@@ -28,6 +28,7 @@ func (n *Node) startAdmin(context.Context) error {
 		RecheckSessions: n.servers.recheck,
 
 		Stats: recorder, Settings: n.cfg.Host(), OutboundRecipients: n.cfg.Limits.OutboundRecipients, SendUsage: n.sendLimits.Usage,
+		NearlyFull: n.engine.warner.List,
 		Warnings: func() []admin.Finding {
 			return slices.Concat(n.scannerWarnings(), n.blocklistWarnings(), firstSetup.Warnings())
 		},

@@ -20,6 +20,7 @@ import (
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/lineage"
+	"github.com/covey-mail/covey/node/internal/quotawarn"
 	"github.com/covey-mail/covey/node/quota"
 	"github.com/covey-mail/covey/node/route"
 	"github.com/covey-mail/covey/replica"
@@ -41,6 +42,7 @@ type engine struct {
 	scrubber  *storage.Scrubber  // verifies the message bodies in log
 	compactor *storage.Compactor // nil until the services have started
 	quota     *quota.Board
+	warner    *quotawarn.Service
 	spam      *spam.Service
 	queue     atomic.Pointer[delivery.Queue] // nil until the services have started
 
@@ -160,7 +162,6 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 		Pipeline: e.host, Space: n.checkShardSpace,
 	})
 	n.links.Handle(cluster.MethodPropose, e.shards.Serve)
-	n.newQuota()
 	m := storage.NewScrubberMetrics()
 	e.scrubber, err = storage.NewScrubber(storage.ScrubberConfig{
 		Log: e.log, Shards: e.replicas.Copy, Every: time.Duration(n.cfg.Limits.ScrubEvery), Metrics: m, Logger: n.cfg.Logger,
@@ -184,17 +185,24 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 			FS: n.dataDir.FS, Dir: n.dataDir.IndexPath, Shards: covey.ShardID(n.dataDir.Self.Shards), Grown: e.directory.Shards, Free: n.disk.spare,
 		},
 	})
+	n.newQuota()
 	n.newSpamFilter()
 	n.newJunk()
 	return e.replicas.Open()
 }
 
-// newQuota creates the tracker of over-quota accounts. It must run after the directory is open and
-// before any state machine calls Touch.
+// newQuota creates the tracker of over-quota accounts and the quota warnings. It must run after the
+// directory is open and before any state machine calls Touch.
 func (n *Node) newQuota() {
 	e := &n.engine
+	e.warner = quotawarn.New(quotawarn.Config{
+		Directory: e.directory, Mailboxes: e.mailboxes, Shards: e.shards, Led: n.ledShards, Now: time.Now,
+		Scanned: func(id covey.ShardID) bool { return e.quota.Scanned(id) },
+		Logger:  n.cfg.Logger.With("component", "quota"),
+	})
+	n.metrics.MustRegister(e.warner.Collectors()...)
 	e.quota = quota.New(quota.Config{
-		Self: n.dataDir.ID, Accounts: e.directory, Led: n.ledShards,
+		Self: n.dataDir.ID, Accounts: e.directory, Led: n.ledShards, Checked: e.warner.Observe,
 		Leader: func(id covey.ShardID) covey.NodeID {
 			leader, _ := n.table.Known(id)
 			return leader

@@ -358,7 +358,12 @@ func (f *tenants) protectionCases() map[string][]roleCase {
 	n, name := f.n, func(s string) admin.Name { return admin.Name{Name: s} }
 	foreign, byID, admins := []string{rivalUser, "ANN@Rival.Example", "nobody@" + rival}, []string{f.id(rivalUser), f.id(rivalRemoved)}, []string{boss}
 	search := requests[admin.SearchRequest, admin.SearchResult]{n}
+	nearlyFull := requests[admin.NearlyFullRequest, admin.NearlyFull]{n}
 	return map[string][]roleCase{
+		admin.UserNearlyFull: slices.Concat(
+			nearlyFull.allow(`"accounts"`, admin.NearlyFullRequest{}, admin.NearlyFullRequest{Domains: []string{"Example.ORG"}}),
+			nearlyFull.deny(admin.NearlyFullRequest{Domains: []string{"example.org", rival}})),
+
 		admin.SendingHeld:    requests[admin.Empty, []admin.AccountHold]{n}.allow(`"held@example.org"`, admin.Empty{}),
 		admin.SendingHold:    named[admin.Done](f, func(s string) admin.HoldAccountRequest { return admin.HoldAccountRequest{Address: s} }, "spare@example.org", foreign, byID, admins),
 		admin.SendingLimits:  requests[admin.Empty, []admin.SendLimitOverride]{n}.allow(`"example.org"`, admin.Empty{}),
@@ -517,7 +522,7 @@ func (f *tenants) checkReadOnly(ctx context.Context) {
 		admin.DiagnoseDomains, admin.StatsHistory, admin.NodeHealth, admin.JunkExceptions, admin.JunkList, admin.KeyList, admin.QueueList, admin.RoleList, admin.SpamStatus, admin.Trace,
 		admin.FindAccount, admin.UserList, admin.UserSearch, admin.UserRemoved, admin.UserSessions, admin.UserShares, admin.UserShow,
 		admin.SendingHeld, admin.SendingLimits, admin.SendingShow,
-		admin.UserCopy,
+		admin.UserCopy, admin.UserNearlyFull,
 	}
 	for _, name := range f.n.control.Operations() {
 		if f.n.control.May(control.CallerOf(ctx), name) && !slices.Contains(want, name) {

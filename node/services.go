@@ -97,7 +97,7 @@ func (n *Node) startServices(context.Context) error {
 	n.openAccounts()
 	for _, work := range []func(context.Context){
 		n.watchDisk, n.mailLog.Run, n.runConfirmations, n.runQueue, n.runOutbound, n.runPolicies, n.runRetries, n.runKeys, n.runScrubber, n.sharer.run,
-		e.mailboxes.RunIndexer, n.runDescriber, n.runRecents, n.runReplier, n.runJunkExpiry, n.sendLimits.Run, n.newWaker().run,
+		e.mailboxes.RunIndexer, n.runDescriber, n.runRecents, n.runReplier, n.runJunkExpiry, n.sendLimits.Run, n.newWaker().run, e.warner.Run,
 	} {
 		n.background.Go(func() { work(n.work) })
 	}

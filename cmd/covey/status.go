@@ -69,6 +69,9 @@ func (c *statusCmd) Run(ctx context.Context, io stdio) error {
 	if s.SendingAdvice != "" {
 		fmt.Fprintln(io.out, c.advice(s.SendingAdvice))
 	}
+	if s.NearlyFull != nil {
+		fmt.Fprintln(io.out, c.advice(nearlyFullText(*s.NearlyFull)))
+	}
 	if s.Migrating != nil {
 		fmt.Fprintln(io.out, c.advice(migratingText(*s.Migrating)))
 	}

@@ -268,9 +268,14 @@ type userListCmd struct {
 	Search  *string `help:"Show the accounts that have these words in their name or address, ignoring case and accents, with their last login and two-factor status. An empty text matches all accounts." placeholder:"TEXT"`
 	Removed bool    `help:"List the removed accounts that can still be recovered, in the order of their removal."`
 	Invited bool    `help:"List the accounts that have not used their invitation link, and when it expires or expired."`
+
+	NearlyFull bool `help:"List the accounts that use at least 80% of their quota, fullest first. A prefix must be a domain."`
 }
 
 func (c *userListCmd) Run(ctx context.Context, io stdio) error {
+	if c.NearlyFull {
+		return c.listNearlyFull(ctx, io)
+	}
 	if c.Invited {
 		return c.listInvited(ctx, io)
 	}

@@ -88,6 +88,7 @@ func New(cfg Config) *Server {
 	s.addAliases()
 	s.addQueue()
 	s.addSending()
+	s.addQuota()
 	s.addSpam()
 	s.addTrace()
 	s.addNodes()

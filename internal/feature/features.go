@@ -103,4 +103,6 @@ var (
 
 	Lineage        = Feature{level: LevelLineage, name: "the comparison of node histories"}
 	PooledSessions = Feature{level: LevelPooledSessions, name: "pooled connections for relayed sessions"}
+
+	QuotaWarnings = Feature{level: LevelOffice, name: "quota warnings and the list of nearly full accounts"}
 )

@@ -41,3 +41,6 @@ const (
 
 // CopyLockKey is the key of the ImportRecord with which package transfer locks an account.
 const CopyLockKey = "lock"
+
+// QuotaWarningKey is the key of the PreferencesRecord that says which quota warning a user has had.
+const QuotaWarningKey = "quota-warning"

@@ -419,6 +419,8 @@ type Status struct {
 
 	Migrating *Migrating `json:"migrating,omitempty"` // omitted if no account is being migrated
 
+	NearlyFull *NearlyFull `json:"nearly_full,omitempty"` // omitted if no account uses 80% of its quota
+
 	Junk *JunkStatus `json:"junk,omitempty"`
 
 	TimeZone string `json:"time_zone,omitempty"` // see Settings

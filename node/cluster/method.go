@@ -46,6 +46,7 @@ const (
 	methodLineage                                          // before joining: see lineage.Checker.Serve
 	MethodProbe                                            // empty → the node's part in /readyz?replicas, as JSON; see node/internal/probe
 	MethodHealth                                           // empty → the node's admin.Health, as JSON
+	MethodFullest                                          // like MethodNearlyFull, for a few accounts
 	MethodFetch           = peer.FirstBulk                 // a chunk of a snapshot
 	MethodPart            = peer.FirstBulk + 1             // partRequest → one storage chunk of a message
 	MethodQuota           = peer.FirstBulk + 2             // accounts over quota; see quota.Board.Serve
@@ -59,6 +60,7 @@ const (
 	MethodSecure          = peer.FirstBulk + 10            // a step in securing an account; see node/internal/secure
 	MethodCompact         = peer.FirstBulk + 11            // starts, stops or shows the job of the node; see node/internal/compaction
 	MethodImportJob       = peer.FirstBulk + 12            // the state of an import; see node/internal/importjob
+	MethodNearlyFull      = peer.FirstBulk + 13            // admin.NearlyFullRequest → admin.NearlyFull for the shards that the node leads, as JSON
 )
 
 // Kinds of one-way peer messages.

@@ -115,6 +115,9 @@ type Config struct {
 	// SendUsage returns what counts toward an account's sending limits.
 	SendUsage func(context.Context, directory.Account) (admin.SendUsage, error)
 
+	// NearlyFull lists the nearly full accounts in the shards that this node leads. It may be nil.
+	NearlyFull func(context.Context, admin.NearlyFullRequest) (admin.NearlyFull, error)
+
 	Logger *slog.Logger
 
 	// RecheckSessions ends this node's sessions whose login has been revoked. It may be nil.

@@ -20,6 +20,7 @@ func (s *Server) userOperations(svc *users.Service) []row {
 		newRow(ops.UserShow, reads, byName(svc.User), showOwnUser),
 		newRow(ops.UserList, reads, svc.Users, ownUsers),
 		newRow(ops.UserSearch, reads, svc.SearchUsers, searchOwnUsers),
+		newRow(ops.UserNearlyFull, reads, svc.NearlyFull, ownNearlyFull),
 		newRow(ops.UserBulk, combines, s.changeUsers, checkedLater),
 		newRow(ops.UserInShard, readsCluster, svc.UsersInShard, nil),
 		newRow(ops.UserImport, changesDirectory, svc.ImportUsers, importOwnUsers),
@@ -133,6 +134,18 @@ func searchOwnUsers(ctx context.Context, d *scope, r admin.SearchRequest, op Ope
 		result.Users[i].User = d.user(result.Users[i].User)
 	}
 	return result, err
+}
+
+func ownNearlyFull(ctx context.Context, d *scope, r admin.NearlyFullRequest, op Operation[admin.NearlyFullRequest, admin.NearlyFull]) (admin.NearlyFull, error) {
+	for _, name := range r.Domains {
+		if err := d.domain(ctx, name); err != nil {
+			return admin.NearlyFull{}, err
+		}
+	}
+	if r.Domains == nil {
+		r.Domains = append([]string{}, d.domains...) // not nil, even if the admin's last domain has been removed
+	}
+	return op(ctx, r)
 }
 
 // share checks both accounts of a share. The delegate may have a role, because their own account

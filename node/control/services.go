@@ -193,6 +193,7 @@ func (s *Server) addAccountServices(cfg Config) {
 		AccountData: s.accountData,
 		Lifecycle:   s.lifecycle,
 		Logins:      s.logins,
+		NearlyFull:  cfg.NearlyFull,
 		Aliases:     s.aliases,
 		CatchUp:     s.catchUp,
 	})
@@ -366,6 +367,7 @@ func (s *Server) addClusterServices(cfg Config) {
 			s.moves.AddStatus,
 			s.holds.AddStatus,
 			s.users.AddStatus,
+			s.users.AddQuotaStatus,
 			s.leavers.AddStatus,
 		},
 		Logger: s.log,

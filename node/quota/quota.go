@@ -47,7 +47,7 @@ const (
 	maxTouched = 65_536
 )
 
-// Config configures a Board. All fields are required.
+// Config configures a Board. All fields but Checked are required.
 type Config struct {
 	Self     covey.NodeID
 	Accounts interface {
@@ -63,6 +63,18 @@ type Config struct {
 
 	// Used returns an account's usage in bytes, from this node's replica of its shard.
 	Used func(covey.ShardID, covey.AccountID) (int64, error)
+
+	// Checked receives the result of each check of an account. It must not block.
+	Checked func(Usage)
+}
+
+// A Usage is the result of checking an account.
+type Usage struct {
+	Shard    covey.ShardID
+	Account  covey.AccountID
+	Bytes    int64 // 0 if the account has no quota
+	Quota    int64
+	FromScan bool // it was checked by the full scan, and may not have changed
 }
 
 // A Board tracks the over-quota accounts that this node publishes and those that it has received
@@ -97,6 +109,7 @@ type shard struct {
 	touched      map[covey.AccountID]bool
 	quotaChanges map[covey.AccountID]int64 // accounts whose quota changed, with the new quota
 	over         map[covey.AccountID]int64
+	scanned      bool // a full scan has finished
 
 	// State of the full scan. Except for rescan, it is used only by Run.
 	after  covey.AccountID
@@ -166,6 +179,14 @@ func (b *Board) Over() int {
 	return b.numOver
 }
 
+// Scanned reports whether this node leads a shard, and has checked all its accounts since it took over.
+func (b *Board) Scanned(id covey.ShardID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := b.led[id]
+	return s != nil && s.scanned
+}
+
 // Run checks the accounts of the shards that this node leads until ctx is done.
 func (b *Board) Run(ctx context.Context) {
 	for range ctxtime.NowAndEvery(ctx, roundInterval) {
@@ -183,7 +204,7 @@ func (b *Board) round(ctx context.Context, now time.Time) {
 		touched, quotaChanges := b.takeChanges(s)
 		for account, quota := range quotaChanges {
 			b.quotas.Store(account, cachedQuota{quota, now})
-			b.check(id, s, account, quota)
+			b.check(s, Usage{Shard: id, Account: account, Quota: quota})
 		}
 		for account := range touched {
 			if ctx.Err() != nil {
@@ -259,11 +280,14 @@ func (b *Board) scan(id covey.ShardID, s *shard, limit int, now time.Time) int {
 	}
 	for _, a := range list {
 		b.quotas.Store(a.ID, cachedQuota{a.Quota, now})
-		b.check(id, s, a.ID, a.Quota)
+		b.check(s, Usage{Shard: id, Account: a.ID, Quota: a.Quota, FromScan: true})
 		s.after = a.ID
 	}
 	if len(list) < limit {
 		s.after, s.next = 0, now.Add(scanInterval)
+		b.mu.Lock()
+		s.scanned = true
+		b.mu.Unlock()
 	}
 	return len(list)
 }
@@ -279,33 +303,35 @@ func (b *Board) checkChanged(ctx context.Context, id covey.ShardID, s *shard, ac
 		q = cachedQuota{a.Quota, now} // a removed account has no quota
 		b.quotas.Store(account, q)
 	}
-	b.check(id, s, account, q.quota)
+	b.check(s, Usage{Shard: id, Account: account, Quota: q.quota})
 }
 
-// check records whether an account is over the given quota.
-func (b *Board) check(id covey.ShardID, s *shard, account covey.AccountID, quota int64) {
-	var used int64
-	if quota > 0 {
+// check fills in u.Bytes, and records whether the account is over its quota.
+func (b *Board) check(s *shard, u Usage) {
+	if u.Quota > 0 {
 		var err error
-		if used, err = b.cfg.Used(id, account); err != nil {
+		if u.Bytes, err = b.cfg.Used(u.Shard, u.Account); err != nil {
 			return // the replica is being removed
 		}
 	}
-	over := quota > 0 && used >= quota
+	if b.cfg.Checked != nil {
+		b.cfg.Checked(u)
+	}
+	over := u.Quota > 0 && u.Bytes >= u.Quota
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	oldUsed, listed := s.over[account]
+	oldUsed, listed := s.over[u.Account]
 	switch {
-	case b.led[id] != s: // no longer led by this node
+	case b.led[u.Shard] != s: // no longer led by this node
 	case over && !listed && b.numOver < MaxAccounts:
 		b.numOver++
-		s.over[account] = used
+		s.over[u.Account] = u.Bytes
 		b.dirty = true
-	case over && listed && used != oldUsed:
-		s.over[account] = used // published only with the next change to the list
+	case over && listed && u.Bytes != oldUsed:
+		s.over[u.Account] = u.Bytes // published only with the next change to the list
 	case !over && listed:
 		b.numOver--
-		delete(s.over, account)
+		delete(s.over, u.Account)
 		b.dirty = true
 	}
 }

@@ -47,6 +47,7 @@ const (
 	UserShares         Op[admin.Name, []admin.Share]                  = admin.UserShares
 	FindAccount        Op[admin.Name, admin.Found]                    = admin.FindAccount
 	UserRemoved        Op[admin.RemovedPage, []admin.Account]         = admin.UserRemoved
+	UserNearlyFull     Op[admin.NearlyFullRequest, admin.NearlyFull]  = admin.UserNearlyFull
 	UserPurge          Op[admin.Name, admin.Removed]                  = admin.UserPurge
 	UserRevive         Op[admin.ReviveRequest, admin.Account]         = admin.UserRevive
 	UserMove           Op[admin.MoveRequest, admin.Move]              = admin.UserMove

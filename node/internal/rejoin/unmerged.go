@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/storage"
@@ -75,7 +76,7 @@ func (s *shardMerge) noteChanges(ctx context.Context, id covey.AccountID) error 
 	}
 	account, parted := transfer.Account{ID: id, Shard: s.id}, s.fork(s.id).High
 	err = s.old.Mail.Records(ctx, account, func(r storage.Record) error {
-		if r.Version > parted {
+		if r.Version > parted && r.Key != fixedtext.QuotaWarningKey {
 			s.noteChange(was.Address, recordSubject(r.Kind))
 		}
 		return nil

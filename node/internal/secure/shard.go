@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
@@ -83,6 +84,7 @@ func (s *Service) serve(ctx context.Context, req request) (response, error) {
 	if err != nil {
 		return nil, err
 	}
+	preferences = slices.DeleteFunc(preferences, func(r storage.Record) bool { return r.Key == fixedtext.QuotaWarningKey }) // not the user's change
 	list, err := describeRecords(filters)
 	scripts, scriptsErr := describeScripts(ctx, user, changeTime(filters, sievestore.ActiveKey))
 	identities, identitiesErr := describeIdentities(ctx, user, changeTime(preferences, ""))

@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/logon"
+	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/accountdata"
 	"github.com/covey-mail/covey/node/internal/aliases"
@@ -20,7 +21,7 @@ import (
 	"github.com/covey-mail/covey/node/route"
 )
 
-// A Config holds the dependencies of a Service. All fields are required.
+// A Config holds the dependencies of a Service. All fields but NearlyFull are required.
 type Config struct {
 	Self      covey.NodeID
 	Links     *cluster.Links
@@ -38,6 +39,9 @@ type Config struct {
 	Aliases     *aliases.Service
 
 	CatchUp func(context.Context) error // waits a limited time for the directory's latest changes
+
+	// NearlyFull lists the nearly full accounts in the shards that this node leads. If it is nil, there are none.
+	NearlyFull func(context.Context, admin.NearlyFullRequest) (admin.NearlyFull, error)
 }
 
 // A Service manages accounts. It is safe for concurrent use.
@@ -45,7 +49,12 @@ type Service struct{ cfg Config }
 
 // New returns a Service and registers its handlers for requests from other nodes.
 func New(cfg Config) *Service {
+	if cfg.NearlyFull == nil {
+		cfg.NearlyFull = func(context.Context, admin.NearlyFullRequest) (none admin.NearlyFull, _ error) { return none, nil }
+	}
 	s := &Service{cfg: cfg}
 	cfg.Links.Handle(cluster.MethodAccounts, s.serveAccounts)
+	longListMethod.Handle(cfg.Peers, cfg.NearlyFull)
+	shortListMethod.Handle(cfg.Peers, cfg.NearlyFull)
 	return s
 }

@@ -27,7 +27,9 @@ func (w *world) checkMailbox(p *person) []stored {
 	if !p.readable() || w.degraded() || len(w.scheduled) > 0 {
 		return nil
 	}
-	list := slices.DeleteFunc(w.read(p), func(s stored) bool { return w.isFarewell(p.name, s.item) })
+	list := slices.DeleteFunc(w.read(p), func(s stored) bool {
+		return s.kind == quotaWarning || s.kind == holdNotice || w.isFarewell(p.name, s.item) // see notices
+	})
 	counts := make(map[item]int)
 	for _, s := range list {
 		counts[s.item]++

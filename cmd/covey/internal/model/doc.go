@@ -8,7 +8,8 @@
 //  2. every acknowledged message is in a mailbox, queued, recoverable, bounced, or purged;
 //  3. repeating an undelete, restore or import changes nothing, and none of them makes duplicates;
 //  4. nothing new is sent or opened in the name of a disabled or removed account;
-//  5. every list pages to its end, with each row once.
+//  5. every list pages to its end, with each row once;
+//  6. a full mailbox or a hold delays only its own mail, loses none, and its user is told.
 //
 // The model holds a lower and an upper bound for the copies of each message in each mailbox. The
 // bounds are equal where Covey's documentation leaves one outcome. They differ where it leaves
@@ -18,6 +19,6 @@
 // valid too, and a failing sequence can be shortened by leaving steps out. To add an operation, write
 // a method that performs it and updates the model, and add a row to the table in operations.go.
 //
-// The package does not cover the web front ends other than for snoozing, external account sources, quotas, or crashes in the
+// The package does not cover the web front ends other than for snoozing, external account sources, or crashes in the
 // middle of an operation. The chaos tests cover crashes.
 package model

@@ -12,8 +12,10 @@ type message struct {
 	sender         *person // nil for a remote sender
 	delegate       *person // who sent it in the sender's name, if anybody
 	spam           bool
-	farewell       bool // it may have reached someone who has left
-	unacknowledged bool // it was deferred after DATA, and so may or may not have been stored
+	farewell       bool      // it may have reached someone who has left
+	unacknowledged bool      // it was deferred after DATA, and so may or may not have been stored
+	discarded      bool      // its writer's held mail has been removed since
+	forwarders     []*person // who may have forwarded or redirected it
 
 	purged bool // a copy or report may have been purged with an account before anybody saw it
 	// laterPlaces are the mailboxes that it may have reached after waiting for a shard or a postmaster.
@@ -123,7 +125,11 @@ func (f *flow) allow(kind itemKind, p *person) {
 
 // storeCertain records that a person gets the message, unless their script redirects it.
 func (f *flow) storeCertain(p *person) {
-	if p.script.redirect == "" || p.disabled {
+	if p == f.w.full {
+		f.park(func(later *flow) { later.storeCertain(p) })
+		return
+	}
+	if p.script.redirect == "" || p.disabled || p == f.w.onHold {
 		p.mail.at(item{kind: original, message: f.m.name}).add()
 		f.vacation(p)
 		return
@@ -142,12 +148,16 @@ func (f *flow) store(kind itemKind, p *person) {
 		return
 	}
 	f.visited[visit{kind: kind, person: p}] = true
+	if p == f.w.full {
+		f.park(func(later *flow) { later.store(kind, p) })
+	}
 	if f.allow(kind, p); kind != original {
 		return
 	}
-	if f.vacation(p); p.script.redirect != "" && p.readable() {
+	if f.vacation(p); p.script.redirect != "" && p.readable() && p != f.w.onHold {
+		f.m.forwarders = append(f.m.forwarders, p)
 		r := &route{w: f.w}
-		r.address(p.script.redirect, outbound{account: p, domain: domainOf(p.address)})
+		r.address(p.script.redirect, outbound{account: p, domain: domainOf(p.address), redirect: true, discards: p.discards})
 		f.deliver(kind, r, possible)
 	}
 }
@@ -178,6 +188,13 @@ func (w *world) remoteMailbox(addr string) mailbox {
 
 // send records a copy for a remote address.
 func (f *flow) send(kind itemKind, out outbound, c certainty) {
+	if out.account != nil {
+		f.m.forwarders = append(f.m.forwarders, out.account)
+	}
+	c, leaves := f.applyHolds(kind, out, c)
+	if !leaves {
+		return
+	}
 	box := f.w.remoteMailbox(out.to)
 	if kind == original {
 		f.places = append(f.places, box)

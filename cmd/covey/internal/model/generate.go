@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -54,12 +55,31 @@ func (g *generator) run(w *world) {
 		if g.chance(12) && g.repeat() || g.draw(pick(g, deck)) {
 			done++
 		}
+		if w.restricted() {
+			g.exerciseRestriction(deck)
+		}
 		if w.degraded() && !degraded {
 			g.queueCopy()
 		}
 	}
 	g.probe()
 	g.copyAgain()
+}
+
+// exerciseRestriction sends mail to and from the restricted person, among other steps, and then ends the
+// restriction.
+func (g *generator) exerciseRestriction(deck []string) {
+	w := g.w
+	p := cmp.Or(w.full, w.onHold)
+	deck = slices.DeleteFunc(slices.Clone(deck), w.endsRestriction)
+	for range 2 {
+		w.perform(step{"send", []string{pick(g, w.people).name, aNewMessage(g), p.address}})
+		w.perform(step{"send", []string{p.name, aNewMessage(g), aRemoteAddress(g)}})
+		g.draw(pick(g, deck))
+		g.draw(pick(g, deck))
+	}
+	g.draw("unfill")
+	g.draw(pick(g, []string{"release", "discard"}))
 }
 
 // copyAgain repeats the last copy from one account into another, after the source has moved, received

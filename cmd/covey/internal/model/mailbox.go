@@ -22,6 +22,9 @@ const (
 	report   itemKind = "report on"
 	reply    itemKind = "vacation reply to"
 	farewell itemKind = "administrator's reply to"
+
+	quotaWarning itemKind = "quota warning"
+	holdNotice   itemKind = "notice of a hold"
 )
 
 func (it item) String() string {
@@ -47,6 +50,10 @@ func identify(text string) item {
 		it.kind = farewell
 	} else if strings.Contains(header, "multipart/report") {
 		it.kind = report
+	} else if strings.Contains(header, "Subject: Quota warning") {
+		it.kind = quotaWarning
+	} else if strings.Contains(header, "Subject: Your outbound mail is on hold") {
+		it.kind = holdNotice
 	}
 	return it
 }

@@ -91,6 +91,12 @@ func operations() []operation {
 		{"wake", 2, recovery, needsShards, params{aPerson}, (*world).wake},
 		{"delete", 3, recovery, needsShards, params{aPerson, anOwnMessage, oneOf("directly", "through-trash")}, (*world).deleteMessage},
 
+		{"fill", 2, queues, needsShards, params{aPerson, aNewMessage}, (*world).fill},
+		{"unfill", 0, 0, needsShards, nil, (*world).unfill},
+		{"hold", 2, queues | access, needsShards, params{aPerson}, (*world).holdAccount},
+		{"release", 0, 0, needsShards, nil, (*world).releaseHold},
+		{"discard", 0, 0, needsShards, nil, (*world).discardHeld},
+
 		{"undelete", 3, recovery | references, needsShards, params{aPersonWithDeleted}, (*world).undelete},
 		{"undelete-to-inbox", 1, recovery, needsShards, params{aPersonWithDeleted}, (*world).undeleteToInbox},
 		{"undelete-into", 2, recovery, needsShards, params{aPersonWithDeleted, aPerson}, (*world).undeleteInto},

@@ -29,6 +29,9 @@ type person struct {
 	copiedTo  covey.AccountID // the colleague of the last hand-over
 	handOvers int             // how often that colleague has changed
 
+	wasFull  bool
+	discards int // how often the held mail has been removed
+
 	held     []scheduled // became due while the account was disabled
 	withheld []*message  // arrived while the account was disabled, and so must not have a reply yet
 }

@@ -29,6 +29,9 @@ type outbound struct {
 	to      string
 	account *person // forwards it; nil for an alias
 	domain  string  // of the account or alias
+
+	redirect bool // by the account's script
+	discards int  // the account's, when the script ran
 }
 
 func (w *world) route(addresses ...string) *route {

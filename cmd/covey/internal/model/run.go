@@ -29,6 +29,7 @@ const (
 	revoked     check = "a disabled or removed account does nothing"
 	listsPage   check = "lists have each row once"
 	validWorks  check = "a valid operation succeeds"
+	limitsApply check = "quotas and holds affect only their account, and its user is told"
 )
 
 // An outcome is the result of running a sequence.

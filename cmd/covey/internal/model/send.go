@@ -45,6 +45,9 @@ func (w *world) transact(c *mailclient.Conn, m *message, mail string, to []strin
 			accepted = append(accepted, addr)
 		case strings.HasPrefix(code, "5"):
 			w.checkRejection(addr, err)
+		case isOverQuota(err) && m.sender != nil:
+			w.failf(limitsApply, "mail from %s, who has logged in, was deferred for %s: %v", m.sender.name, addr, err)
+		case isOverQuota(err) && w.reachesFull(addr):
 		case code == "" || !w.degraded() && len(w.route(addr).keepers) > 0:
 			w.must(err)
 		}

@@ -56,7 +56,9 @@ func (s *settling) busy() string {
 		for _, to := range m.Recipients {
 			attempted := to.State == "waiting" && to.Tries > 0
 			switch {
-			case to.State == "held" && w.isHeld(m):
+			case to.State == "held" && (w.isHeld(m) || w.onHold != nil):
+				continue
+			case attempted && w.reachesFull(to.Address):
 				continue
 			case attempted && (w.remoteBehavior(to.Address) == remoteDefers || s.awaitsPostmaster(m, to)):
 				continue

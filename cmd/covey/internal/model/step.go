@@ -51,6 +51,10 @@ func (w *world) perform(s step) bool {
 	if op.pace == needsShards && w.degraded() {
 		return false
 	}
+	if w.endsRestriction(s.name) {
+		w.perform(step{name: "unfill"})
+		w.perform(step{name: "release"})
+	}
 	if op.pace != quick && len(w.scheduled) > 0 && s.name != "due" {
 		w.perform(step{name: "due"})
 	}

@@ -51,6 +51,7 @@ type world struct {
 	scheduled   []scheduled
 	waiting     []func() // each routes a message that may wait for a shard, by the state after every step
 	stranded    map[stranding]bool
+	restriction
 
 	backups map[string]backup
 	imports map[string]int // the number of copies in each Maildir

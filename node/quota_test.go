@@ -12,7 +12,10 @@ import (
 
 func TestNearlyFullAccountIsWarnedAndListed(t *testing.T) {
 	t.Parallel()
-	n := withUsers(t, config(t.TempDir()))
+	cfg := config(t.TempDir())
+	cfg.Listen.Console = []string{"127.0.0.1:0"}
+	n := withUsers(t, cfg)
+	call(t, n, ops.RoleSet, admin.RoleRequest{Address: aliceAddr, Role: admin.Operator})
 	for range 10 {
 		send(t, n, strings.Repeat("x", 400))
 	}
@@ -27,6 +30,7 @@ func TestNearlyFullAccountIsWarnedAndListed(t *testing.T) {
 	if before.NearlyFull != nil || after.NearlyFull == nil || len(after.Problems) > len(before.Problems) {
 		t.Errorf("status lists %+v, then %+v with the problems %q", before.NearlyFull, after.NearlyFull, after.Problems)
 	}
+	newConsoleUser(t, n).logIn("alice").get("/accounts/nearly-full").expect(200, ">alice@example.org</a></th>", "<meter", "!bob@")
 	call(t, n, ops.DomainAdd, admin.Name{Name: "other.example"})
 	for domain, want := range map[string]int{"example.org": 1, "other.example": 0} {
 		ctx := control.WithCaller(t.Context(), control.Caller{Role: admin.DomainAdmin, Domains: []string{domain}})

@@ -71,7 +71,7 @@ func (g *generator) run(w *world) {
 func (g *generator) exerciseRestriction(deck []string) {
 	w := g.w
 	p := cmp.Or(w.full, w.onHold)
-	deck = slices.DeleteFunc(slices.Clone(deck), w.endsRestriction)
+	deck = slices.DeleteFunc(slices.Clone(deck), func(name string) bool { return endsRestriction(w, name) })
 	for range 2 {
 		w.perform(step{"send", []string{pick(g, w.people).name, aNewMessage(g), p.address}})
 		w.perform(step{"send", []string{p.name, aNewMessage(g), aRemoteAddress(g)}})

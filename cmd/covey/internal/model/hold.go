@@ -6,20 +6,20 @@ import (
 )
 
 // holdAccount is "hold PERSON".
-func (w *world) holdAccount(args []string) bool {
+func holdAccount(w *world, args []string) bool {
 	p := w.user(args[0])
 	if p == nil || len(w.stranded) > 0 {
 		return false
 	}
-	before := w.notices(p, holdNotice)
+	before := notices(w, p, holdNotice)
 	w.covey("sending", "hold", p.address)
 	w.onHold = p
-	w.awaitNotices(p, holdNotice, before+1)
+	awaitNotices(w, p, holdNotice, before+1)
 	return true
 }
 
 // releaseHold is "release". The held mail must now be sent.
-func (w *world) releaseHold([]string) bool {
+func releaseHold(w *world, _ []string) bool {
 	if w.onHold == nil {
 		return false
 	}
@@ -30,7 +30,7 @@ func (w *world) releaseHold([]string) bool {
 }
 
 // discardHeld is "discard". The held mail must never be sent, and other people's mail must not be lost.
-func (w *world) discardHeld([]string) bool {
+func discardHeld(w *world, _ []string) bool {
 	p := w.onHold
 	if p == nil {
 		return false

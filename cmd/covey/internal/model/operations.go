@@ -91,11 +91,11 @@ func operations() []operation {
 		{"wake", 2, recovery, needsShards, params{aPerson}, (*world).wake},
 		{"delete", 3, recovery, needsShards, params{aPerson, anOwnMessage, oneOf("directly", "through-trash")}, (*world).deleteMessage},
 
-		{"fill", 2, queues, needsShards, params{aPerson, aNewMessage}, (*world).fill},
-		{"unfill", 0, 0, needsShards, nil, (*world).unfill},
-		{"hold", 2, queues | access, needsShards, params{aPerson}, (*world).holdAccount},
-		{"release", 0, 0, needsShards, nil, (*world).releaseHold},
-		{"discard", 0, 0, needsShards, nil, (*world).discardHeld},
+		{"fill", 2, queues, needsShards, params{aPerson, aNewMessage}, fill},
+		{"unfill", 0, 0, needsShards, nil, unfill},
+		{"hold", 2, queues | access, needsShards, params{aPerson}, holdAccount},
+		{"release", 0, 0, needsShards, nil, releaseHold},
+		{"discard", 0, 0, needsShards, nil, discardHeld},
 
 		{"undelete", 3, recovery | references, needsShards, params{aPersonWithDeleted}, (*world).undelete},
 		{"undelete-to-inbox", 1, recovery, needsShards, params{aPersonWithDeleted}, (*world).undeleteToInbox},

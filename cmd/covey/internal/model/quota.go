@@ -10,7 +10,7 @@ import (
 )
 
 // fill is "fill PERSON MESSAGE". It uploads a message and lowers the quota to less than its size.
-func (w *world) fill(args []string) bool {
+func fill(w *world, args []string) bool {
 	p := w.user(args[0])
 	// A quota would purge deleted mail, and whether a second crossing counts depends on timing.
 	if p == nil || p.hasDeleted || p.wasFull || len(p.forward) > 0 || len(w.stranded) > 0 || w.messages[args[1]] != nil {
@@ -24,15 +24,15 @@ func (w *world) fill(args []string) bool {
 	p.mail.at(item{kind: original, message: m.name}).add()
 
 	p.wasFull = true
-	w.restriction = restriction{full: p, warnings: w.notices(p, quotaWarning) + 1}
+	w.restriction = restriction{full: p, warnings: notices(w, p, quotaWarning) + 1}
 	w.covey("user", "set", p.address, "--quota", "4KiB")
-	w.awaitNotices(p, quotaWarning, w.warnings)
-	w.awaitFull(p)
+	awaitNotices(w, p, quotaWarning, w.warnings)
+	awaitFull(w, p)
 	return true
 }
 
 // awaitFull waits until every node lists a person, and defers their mail.
-func (w *world) awaitFull(p *person) {
+func awaitFull(w *world, p *person) {
 	for _, n := range w.running() {
 		err := poll(func() bool {
 			list, _ := callNode(w, n, ops.UserNearlyFull, admin.NearlyFullRequest{}) // empty after an error
@@ -54,7 +54,7 @@ func (w *world) awaitFull(p *person) {
 func isOverQuota(err error) bool { return strings.HasPrefix(mailclient.Code(err), "452") }
 
 // reachesFull reports whether an address may lead to the full mailbox.
-func (w *world) reachesFull(addr string) bool {
+func reachesFull(w *world, addr string) bool {
 	if w.full == nil {
 		return false
 	}
@@ -66,19 +66,19 @@ func (w *world) reachesFull(addr string) bool {
 }
 
 // unfill is "unfill". It lifts the quota, so the copies that have waited must arrive.
-func (w *world) unfill([]string) bool {
+func unfill(w *world, _ []string) bool {
 	p := w.full
 	if p == nil {
 		return false
 	}
-	w.awaitFull(p)
+	awaitFull(w, p)
 	for _, command := range [][]string{{"status"}, {"user", "list", "--nearly-full", domainOf(p.address)}} {
 		if out := w.covey(command...); !strings.Contains(out, p.address) {
 			w.t.Fatalf("covey %s does not name %s:\n%s", command[0], p.address, out)
 		}
 	}
 	w.checkMailboxes() // everyone else has their copies already
-	if n := w.notices(p, quotaWarning); n != w.warnings {
+	if n := notices(w, p, quotaWarning); n != w.warnings {
 		w.failf(limitsApply, "%s has %d quota warnings, want %d", p.name, n, w.warnings)
 	}
 	w.covey("user", "set", p.address, "--quota", "0")

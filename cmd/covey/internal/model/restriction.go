@@ -12,11 +12,11 @@ type restriction struct {
 	parked       []func() // each routes a copy that waits for the restriction to end
 }
 
-func (w *world) restricted() bool { return w.full != nil || w.onHold != nil }
+func (r *restriction) restricted() bool { return r.full != nil || r.onHold != nil }
 
 // endsRestriction reports whether "unfill" or "release" is implied before an operation, because the model
 // cannot tell what the operation does to the parked copies.
-func (w *world) endsRestriction(name string) bool {
+func endsRestriction(w *world, name string) bool {
 	switch name {
 	case "unfill", "release", "discard", "receive", "receive-many", "send", "send-as", "announce", "remote", "redirect", "vacation",
 		"rename", "share", "unshare", "role", "login", "open-shared", "file", "compact", "check":
@@ -28,9 +28,9 @@ func (w *world) endsRestriction(name string) bool {
 }
 
 // lift ends the restriction in the model.
-func (w *world) lift() {
-	parked := w.parked
-	w.restriction = restriction{}
+func (r *restriction) lift() {
+	parked := r.parked
+	*r = restriction{}
 	for _, route := range parked {
 		route()
 	}
@@ -46,13 +46,13 @@ func (f *flow) park(resume func(*flow)) {
 }
 
 // notices counts Covey's own messages of one kind in a person's Inbox.
-func (w *world) notices(p *person, kind itemKind) int {
+func notices(w *world, p *person, kind itemKind) int {
 	return len(slices.DeleteFunc(w.read(p), func(s stored) bool { return s.kind != kind || strings.Trim(s.folder, `"`) != "INBOX" }))
 }
 
 // awaitNotices waits until a person has at least n notices of one kind.
-func (w *world) awaitNotices(p *person, kind itemKind, n int) {
-	if poll(func() bool { return w.notices(p, kind) >= n }) != nil {
+func awaitNotices(w *world, p *person, kind itemKind, n int) {
+	if poll(func() bool { return notices(w, p, kind) >= n }) != nil {
 		w.failf(limitsApply, "%s got no %s", p.name, kind)
 	}
 }

@@ -47,7 +47,7 @@ func (w *world) transact(c *mailclient.Conn, m *message, mail string, to []strin
 			w.checkRejection(addr, err)
 		case isOverQuota(err) && m.sender != nil:
 			w.failf(limitsApply, "mail from %s, who has logged in, was deferred for %s: %v", m.sender.name, addr, err)
-		case isOverQuota(err) && w.reachesFull(addr):
+		case isOverQuota(err) && reachesFull(w, addr):
 		case code == "" || !w.degraded() && len(w.route(addr).keepers) > 0:
 			w.must(err)
 		}

@@ -58,7 +58,7 @@ func (s *settling) busy() string {
 			switch {
 			case to.State == "held" && (w.isHeld(m) || w.onHold != nil):
 				continue
-			case attempted && w.reachesFull(to.Address):
+			case attempted && reachesFull(w, to.Address):
 				continue
 			case attempted && (w.remoteBehavior(to.Address) == remoteDefers || s.awaitsPostmaster(m, to)):
 				continue

@@ -51,7 +51,7 @@ func (w *world) perform(s step) bool {
 	if op.pace == needsShards && w.degraded() {
 		return false
 	}
-	if w.endsRestriction(s.name) {
+	if endsRestriction(w, s.name) {
 		w.perform(step{name: "unfill"})
 		w.perform(step{name: "release"})
 	}

@@ -33,10 +33,11 @@ func TestNearlyFullAccountIsWarnedAndListed(t *testing.T) {
 	newConsoleUser(t, n).logIn("alice").get("/accounts/nearly-full").expect(200, ">alice@example.org</a></th>", "<meter", "!bob@")
 	call(t, n, ops.DomainAdd, admin.Name{Name: "other.example"})
 	for domain, want := range map[string]int{"example.org": 1, "other.example": 0} {
-		ctx := control.WithCaller(t.Context(), control.Caller{Role: admin.DomainAdmin, Domains: []string{domain}})
+		ctx := (&tenants{t: t, n: n}).as(admin.DomainAdmin, domain)
 		list, err := control.Run(ctx, n.control, ops.UserNearlyFull, admin.NearlyFullRequest{})
 		if err != nil || len(list.Accounts) != want || list.Total != want {
 			t.Errorf("the admin of %s sees %+v, %v; want %d accounts", domain, list, err, want)
 		}
+		call(t, n, ops.TokenRevoke, admin.Name{Name: string(admin.DomainAdmin)})
 	}
 }

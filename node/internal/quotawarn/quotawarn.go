@@ -44,7 +44,15 @@ type Config struct {
 }
 
 // A table holds the last reported usage of some accounts.
-type table map[covey.AccountID]quota.Usage
+type table map[key]quota.Usage
+
+// A key includes the shard, because after a move the old shard still reports the account, as empty.
+type key struct {
+	shard   covey.ShardID
+	account covey.AccountID
+}
+
+func keyOf(u quota.Usage) key { return key{u.Shard, u.Account} }
 
 // A Service warns and lists the accounts of the shards that this node leads. It is safe for concurrent use.
 type Service struct {
@@ -84,12 +92,12 @@ func (s *Service) Collectors() []prometheus.Collector {
 func (s *Service) Observe(u quota.Usage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, wasNear := s.near[u.Account]
+	_, wasNear := s.near[keyOf(u)]
 	isNear := percent(u.Bytes, u.Quota) >= firstThreshold-hysteresis
 	if isNear {
 		s.put(s.near, u)
 	} else {
-		delete(s.near, u.Account)
+		delete(s.near, keyOf(u))
 	}
 	// The scan finds the accounts that an earlier leader warned, and that have been cleaned up since.
 	if isNear || wasNear || u.FromScan && u.Quota > 0 {
@@ -98,11 +106,11 @@ func (s *Service) Observe(u quota.Usage) {
 }
 
 func (s *Service) put(t table, u quota.Usage) {
-	if _, ok := t[u.Account]; !ok && len(t) >= maxAccounts {
+	if _, ok := t[keyOf(u)]; !ok && len(t) >= maxAccounts {
 		s.skipped.Inc()
 		return
 	}
-	t[u.Account] = u
+	t[keyOf(u)] = u
 }
 
 // Run stores warnings until ctx is done.
@@ -146,7 +154,7 @@ func (s *Service) round(ctx context.Context) {
 		}
 		s.failures.Inc()
 		if !isRetry {
-			s.cfg.Logger.Warn("cannot update a quota warning; will retry", "shard", uint32(u.Shard), "account", uint64(id), "err", err)
+			s.cfg.Logger.Warn("cannot update a quota warning; will retry", "shard", uint32(u.Shard), "account", uint64(u.Account), "err", err)
 		}
 	}
 }
@@ -173,6 +181,6 @@ func (s *Service) evict(led []covey.ShardID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.near) >= maxAccounts {
-		maps.DeleteFunc(s.near, func(_ covey.AccountID, u quota.Usage) bool { return !slices.Contains(led, u.Shard) })
+		maps.DeleteFunc(s.near, func(_ key, u quota.Usage) bool { return !slices.Contains(led, u.Shard) })
 	}
 }

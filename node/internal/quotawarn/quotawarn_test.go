@@ -178,6 +178,13 @@ func TestNoWarningFromOutdatedReport(t *testing.T) {
 	}
 }
 
+func TestFormerShardDoesNotHideAccount(t *testing.T) {
+	f := newFixture(t, directorytest.New(t))
+	ann := f.add("ann@example.org", 100_000)
+	f.Observe(quota.Usage{Shard: ann.Shard%directorytest.Shards + 1, Account: ann.ID, Quota: 100_000})
+	f.expect("after a move", ann, 1)
+}
+
 func TestNoWarningDuringUpgrade(t *testing.T) {
 	dir, _ := directorytest.AtLevel(t, feature.LevelPooledSessions)
 	f := newFixture(t, dir)

@@ -115,7 +115,10 @@ func (s *session) Auth(mech string) (sasl.Server, error) {
 func (s *session) logIn(a directory.Account) error {
 	srv := s.c.srv
 	limit := srv.cfg.PerUser
-	release := srv.perUser.Acquire(serve.SessionKey{Mailbox: a.ID, Person: a.Actor().ID}, limit)
+	release := func() {}
+	if !serve.IsTrusted(nil, s.c.raw.Remote()) { // this limit replaces the one per address, which exempts the local host
+		release = srv.perUser.Acquire(serve.SessionKey{Mailbox: a.ID, Person: a.Actor().ID}, limit)
+	}
 	if release == nil {
 		srv.notices.Exceeded(srv.log, "[limits] sessions_per_user", int64(limit), "account_id", a.ID, logon.DelegateAttr(a))
 		return newReply(421, 4, 7, 0, fmt.Sprintf("Too many sessions, at most %d; try again later", limit))

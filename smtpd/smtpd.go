@@ -150,7 +150,7 @@ type Config struct {
 	MaxRecipients   int   // per transaction; 0 means 100, the minimum in RFC 5321 section 4.5.3.1.8
 	MaxErrors       int   // errors before a 421 reply; 0 means 20. Each accepted message resets the count
 	MaxIdle         int   // non-mail commands, such as NOOP, before a 421 reply; 0 means 100. Reset in the same way
-	PerUser         int   // concurrent submission sessions per account; 0 means 50
+	PerUser         int   // concurrent submission sessions per account from other hosts; 0 means 50
 
 	// ClearText specifies which clients may log in without TLS.
 	ClearText logon.ClearText

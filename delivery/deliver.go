@@ -321,6 +321,9 @@ func (s *Service) commitPart(ctx context.Context, part *part, cmd storage.Delive
 		if part.err = f.complete(&cmd, aliases); part.err != nil {
 			return
 		}
+		if part.fromQueue {
+			part.members = cutMembers(cmd.Outgoing)
+		}
 	}
 	cmd.Confirmed = s.confirmations.take(part.shard)
 	cmd.RememberConfirmed = len(cmd.Confirmed) > 0 && s.cfg.QueueSupported()

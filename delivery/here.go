@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -166,6 +167,12 @@ func (s *Service) copyToShards(ctx context.Context, from covey.ShardID, m *stora
 		}
 		var next []part
 		for _, d := range parts {
+			if d.members != nil && d.hasMessage() {
+				waiting := []part{{shard: d.shard, outgoing: d.members}}
+				err := s.copyBatch(ctx, from, m, waiting, io.NewSectionReader(content, 0, summary.Size))
+				d.err = cmp.Or(err, waiting[0].err, d.err)
+				s.cfg.Outgoing.Ready(d.shard)
+			}
 			p.parts[p.index(d.shard)].err = d.err
 			if d.err == errMoreBatches {
 				next = append(next, part{shard: d.shard, rcpts: d.rcpts[maxBatch:], forwarder: d.forwarder, laterBatch: true})
@@ -190,6 +197,7 @@ func (s *Service) copyBatch(ctx context.Context, from covey.ShardID, m *storage.
 	}
 	for i := range parts {
 		parts[i].err = up.Err(parts[i].shard)
+		parts[i].fromQueue = true
 	}
 	// The unique hash lets the shards recognize a retry.
 	s.commitParts(ctx, parts, storage.Deliver{

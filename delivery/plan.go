@@ -52,6 +52,9 @@ type part struct {
 	overtaken     bool // the shard skipped recipients who got the message from a resend
 	laterBatch    bool // an earlier command has delivered to the shard's other accounts
 	forwarded     bool // the shard has queued forwards or waiting members
+
+	fromQueue bool              // the message comes from an outbound queue
+	members   *storage.Outgoing // waiting members that still need a command; see cutMembers
 }
 
 // hasOutgoing reports whether any recipient goes through the outbound queue.

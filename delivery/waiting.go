@@ -108,6 +108,28 @@ func joinWaitingMembers(rcpts []Recipient, errs []error) {
 	}
 }
 
+// cutMembers removes the waiting members from out and returns them, if out has forwards too. A shard
+// recognizes a retry by the forwards alone. All deliveries of a queued message have one hash, so it would
+// drop the members if the delivery to another domain had the same forwards.
+func cutMembers(out *storage.Outgoing) *storage.Outgoing {
+	if out == nil {
+		return nil
+	}
+	var forwards, members []storage.Addressee
+	for _, a := range out.Recipients {
+		if a.Forward.Member == 0 {
+			forwards = append(forwards, a)
+		} else {
+			members = append(members, a)
+		}
+	}
+	if len(forwards) == 0 || len(members) == 0 {
+		return nil
+	}
+	out.Recipients = forwards
+	return &storage.Outgoing{Envelope: out.Envelope, Recipients: members}
+}
+
 // waits reports whether a recipient is a single account whose copy waits in the outbound queue.
 func (p *plan) waits(r *Recipient) bool {
 	if p.forwarder == nil || len(r.Targets) != 1 {

@@ -213,3 +213,33 @@ func TestReportsAboutAWaitingCopy(t *testing.T) {
 		})
 	}
 }
+
+// The outbound queue delivers to one domain at a time, and both deliveries have dora's forward.
+func TestWaitingMemberBesideARepeatedForward(t *testing.T) {
+	s := newColleagues(t)
+	if dora := s.add("dora", "dora@a.test"); dora.Shard != s.people["carl"].Shard {
+		t.Fatalf("dora is in shard %d, want carl's", dora.Shard)
+	}
+	s.forward("dora@a.test", "dora@far.test")
+	s.alias("staff@b.test", "dora@a.test", "carl@a.test")
+	s.limitCarl(1)
+	e := s.envelope("scheduled")
+	s.must(s.rcpt(&e, "dora@a.test"))
+	s.must(s.rcpt(&e, "staff@b.test"))
+	s.must(s.data(e))
+	m := s.queued()
+	for _, i := range []int{0, 1, 1} { // the last is a retry
+		one := m.OutgoingMessage
+		one.Recipients = m.Recipients[i : i+1]
+		s.must(s.DeliverHere(t.Context(), m.shard, &one)[0])
+	}
+	queued := make(map[string]int)
+	for _, m := range s.outgoing() {
+		for _, r := range m.Recipients {
+			queued[r.Address]++
+		}
+	}
+	if queued["carl@a.test"] != 1 || queued["dora@far.test"] != 1 {
+		t.Errorf("queued %v, want carl@a.test and dora@far.test once each", queued)
+	}
+}

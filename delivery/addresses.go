@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery/internal/origto"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -137,6 +138,11 @@ func inOtherDomains(ctx context.Context, s *Service, shard covey.ShardID, m *sto
 		sameGroup := to.Forward.Member == 0 && redirectedBy(&to.Addressee) == redirectedBy(first)
 		if !sameGroup || to.Domain == first.Domain || !s.cfg.Forward.Directory.Local(to.Domain) {
 			continue
+		}
+		if known := to.Forward.Resolution; known != nil && len(known.Accounts)+len(known.External)+totalSize(others) > maxKept {
+			if err := memory.Demand(ctx); err != nil {
+				return nil, err
+			}
 		}
 		if r, err := s.expandQueued(ctx, to.Addressee, m.Time); err == nil { // its own delivery reports the error
 			others = append(others, r)

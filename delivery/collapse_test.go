@@ -16,7 +16,7 @@ import (
 // newLists returns a site in which all@, flat@ and nested@b.test reach the same 150 accounts, as do
 // team0@ to team9@ together. It also returns the accounts' addresses, which are their names.
 func newLists(t *testing.T) (s *site, members []string) {
-	s = newSite(t, directory.LevelPeople)
+	s = newSite(t, directory.LevelOffice)
 	s.add("ann", "ann@a.test")
 	var accounts []directory.NewAccount
 	for i := range 150 {
@@ -125,4 +125,20 @@ func TestLargeListKeepsItsRules(t *testing.T) {
 	s.must(s.data(e))
 	s.expect(members[1:]...)
 	s.queued()
+}
+
+// The delivery to ann's domain expands the list in the other one, to see whether it leads to her too.
+func TestListInAnotherDomainNeedsMemory(t *testing.T) {
+	s, _ := newLists(t)
+	e := s.envelope("scheduled")
+	s.must(s.rcpt(&e, "ann@a.test"))
+	s.must(s.rcpt(&e, "all@b.test"))
+	s.must(s.data(e))
+	_, err := s.memory.Reserve(t.Context(), s.memory.Stats().Limit)
+	s.must(err)
+	m := s.queued()
+	m.Recipients = m.Recipients[:1]
+	if err := s.DeliverHere(t.Context(), m.shard, &m.OutgoingMessage)[0]; !errors.Is(err, memory.ErrExhausted) {
+		t.Errorf("got %v, want ErrExhausted", err)
+	}
 }

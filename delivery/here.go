@@ -67,7 +67,7 @@ func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *stor
 		}
 	}
 	p.addAccounts(m.Sender, rcpts)
-	err := p.listQueuedAddresses(ctx, s, shard, m, rcpts)
+	err := p.listQueuedAddresses(held.Attach(ctx), s, shard, m, rcpts)
 	if err == nil {
 		p.addFields()
 		err = s.copyToShards(ctx, shard, m, p, rcpts)

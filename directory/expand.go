@@ -110,6 +110,8 @@ func (r *resolver) account(a Account, depth int) error {
 	}
 	r.forwarders = append(r.forwarders, a.ID)
 	defer func() { r.forwarders = r.forwarders[:len(r.forwarders)-1] }()
+	onlyPath := !r.branched
+	r.branched = r.branched || len(f.To) > 1
 	before, external := r.reached, false
 	for _, to := range f.To {
 		if _, local := r.state.domain(r.state.canonicalDomain(to.Domain)); local {
@@ -123,8 +125,8 @@ func (r *resolver) account(a Account, depth int) error {
 		r.reached++
 		r.external = append(r.external, Forward{To: to, Via: a.Address, Account: a.ID, NoCopy: !f.KeepCopy && !r.has(a.ID), ChosenBy: f.chosenBy(a.ID)})
 	}
-	if depth == 0 { // otherwise the sender may have addressed the same aliases through a list
-		r.attributeAliases(f.chosenBy(a.ID))
+	if onlyPath && f.SetBy == SetByUser { // otherwise the sender may have addressed the same aliases through a list
+		r.attributeAliases(a.ID)
 	}
 	if f.KeepCopy || external || r.reached == before {
 		return r.add(a)
@@ -169,6 +171,7 @@ func (r *resolver) alias(addr covey.Address, a aliasData, depth int) error {
 	if via.Local == "" {
 		via.Local = r.asked.Local
 	}
+	r.branched = r.branched || len(a.targets) > 1
 	for i := range a.targets {
 		t, ok, err := r.state.destination(referenceAt(a.targets, a.bindings, i))
 		if err != nil {
@@ -179,6 +182,7 @@ func (r *resolver) alias(addr covey.Address, a aliasData, depth int) error {
 		key := r.state.canonical(t)
 		switch _, local := r.state.domain(key.Domain); {
 		case isEveryone(addr, key) && a.origin == FromCovey:
+			r.branched = true
 			err = r.everyone(addr.Domain, a.except, depth+1)
 		case local:
 			_, err = r.address(key, depth+1)

@@ -159,6 +159,7 @@ type resolver struct {
 	forwarders    []covey.AccountID // the accounts whose forwarding is being expanded
 	localForward  bool              // an account forwards to a local address
 	inRestricted  bool              // a restricted alias is being expanded
+	branched      bool              // an alias or forwarding with several targets has been reached
 }
 
 // setLevel selects the limits that all nodes of a cluster at the given level apply.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/url"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
@@ -15,8 +16,10 @@ import (
 func LooksLikePattern(addr covey.Address) bool {
 	local := addr.Local
 	has := func(text string) bool { return strings.Contains(local, text) }
-	_, strayPercent := url.PathUnescape(local) // in a%2Fb, the % is an escape and not a wildcard
-	wildcard := has("*") || has(".+") || strayPercent != nil || strings.Trim(local, "?") != local
+	// The % is an escape in a%2Fb, but a wildcard in %admin, where it encodes no character.
+	decoded, err := url.PathUnescape(local)
+	strayPercent := err != nil || !utf8.ValidString(decoded)
+	wildcard := has("*") || has(".+") || strayPercent || strings.Trim(local, "?") != local
 	delimited := len(local) > 2 && local[0] == '/' && local[len(local)-1] == '/'
 	anchored := strings.HasPrefix(strings.TrimPrefix(local, "/"), "^")
 	alternatives := has("[") && has("]") || has("(") && has("|")

@@ -105,11 +105,11 @@ func (s *site) spread(t *testing.T) {
 	t.Helper()
 	index := make(map[string]int) // of nodes, by their id
 	for i, n := range s.nodes {
-		index[s.status(t, n).Node] = i
+		index[nodeStatus(t, n).Node] = i
 	}
 	waitFor(t, "every node to lead shards", func() string {
 		leads := make(map[int]int)
-		for _, sh := range s.status(t, s.nodes[0]).Shards {
+		for _, sh := range nodeStatus(t, s.nodes[0]).Shards {
 			if !placed(sh) { // the leaders can also be even halfway through the moves
 				return fmt.Sprintf("%+v", sh)
 			}
@@ -155,7 +155,7 @@ func placed(sh admin.Shard) bool {
 	return len(sh.Replicas) == len(sh.Wanted)
 }
 
-func (s *site) status(t *testing.T, n *process.Node) admin.Status {
+func nodeStatus(t *testing.T, n *process.Node) admin.Status {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), servertest.Timeout)
 	defer cancel()

@@ -34,7 +34,7 @@ func New(cfg Config) *Service {
 	s.server = transfer.NewServer(transfer.ServerConfig{
 		Shards:     cfg.Shards,
 		Mailboxes:  cfg.Mailboxes,
-		ProposeAll: cfg.Shards.ProposeAll,
+		ProposeAll: s.proposeAll,
 	})
 	cfg.Links.Handle(cluster.MethodTransfer, s.serveTransfer)
 	return s

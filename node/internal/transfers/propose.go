@@ -1,0 +1,31 @@
+package transfers
+
+import (
+	"context"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/storage"
+)
+
+func (s *Service) proposeAll(ctx context.Context, shard covey.ShardID, cmds []storage.Command) ([]*storage.Result, error) {
+	adaptToLevel(cmds, s.cfg.Directory.Level())
+	return s.cfg.Shards.ProposeAll(ctx, shard, cmds)
+}
+
+// adaptToLevel removes the causes of queued recipients unless all replicas can decode them. They can come
+// from the backup of a cluster that was upgraded before this one.
+func adaptToLevel(cmds []storage.Command, level uint32) {
+	if feature.WiderHolds.On(level) {
+		return
+	}
+	for _, cmd := range cmds {
+		d, ok := cmd.(storage.Deliver)
+		if !ok || d.Outgoing == nil {
+			continue
+		}
+		for i := range d.Outgoing.Recipients {
+			d.Outgoing.Recipients[i].Forward.Cause = storage.Cause{}
+		}
+	}
+}

@@ -20,7 +20,7 @@ func templateFuncs(now func() time.Time) template.FuncMap {
 		"role": roleLabel, "capitalize": capitalize, "isTrue": isTrue, "summarize": summarize, "protocol": protocolLabel,
 		"auditSentence": audittext.Sentence, "problem": problemText, "splitAfter": strings.SplitAfter,
 		"duration": func(seconds int64) string { return formatDuration(time.Duration(seconds) * time.Second) },
-		"warnAt":   func(quota int64) int64 { return quota / 10 * 9 },
+		"warnAt":   func(quota int64) int64 { return quota / 10 * 8 },
 		"number":   func(n any) string { return formatNumber(toInt(n)) },
 		"plural":   func(n any, noun string) string { return plural(toInt(n), noun) },
 		"time":     func(t time.Time) template.HTML { return timeElement(t, "minute", "2 Jan 2006, 15:04 UTC") },

@@ -130,6 +130,9 @@ func (c *sendingAccount) endHold(ctx context.Context, io stdio, op ops.Op[admin.
 		return io.json(res)
 	}
 	fmt.Fprintf(io.out, "%s %s; %s is no longer on hold\n", verb, tallyText(control.Tally(res)), c.Address)
+	if op == ops.SendingRemove && res.Messages > 0 {
+		fmt.Fprintln(io.out, "if the account was forwarding other people's mail, that mail is in its mailbox")
+	}
 	return nil
 }
 

@@ -25,6 +25,7 @@ var hints = map[string]string{
 	"user search":  "use covey user list --search TEXT",
 	"cluster join": "run covey serve --join HOST:PORT on the new node",
 	"node add":     "run covey serve --join HOST:PORT on the new node",
+	"hold":         "use covey sending hold ADDRESS, or covey queue hold",
 	"stop":         "use systemctl stop covey, or press Ctrl-C in the node's terminal",
 	"restart":      "use systemctl restart covey",
 	"log":          "see journalctl -u covey, or the standard error of covey serve",

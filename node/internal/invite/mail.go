@@ -30,7 +30,7 @@ func (s *Service) recipient(a directory.Account, text string, at site) (covey.Ad
 	case s.dir.Local(s.dir.DomainName(to.Domain)): // it could be a list, a shared mailbox, or the account itself
 		return to, covey.Errorf(covey.Invalid, "the link can be mailed only to an outside address, and %s is on this server", to)
 	case at.localOnly:
-		return to, covey.Errorf(covey.Conflict, "%s", localOnlyText)
+		return to, covey.Errorf(covey.Conflict, "the invitation was not sent: %s", localOnlyText)
 	case s.dir.SendHold(a.ID).Active():
 		return to, covey.Errorf(covey.Conflict, "the outbound mail of %s is on hold, so the link would not be sent; copy it instead", a.Address)
 	}

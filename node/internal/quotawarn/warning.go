@@ -19,7 +19,7 @@ import (
 
 const warningText = `Your mailbox uses %s of its quota of %s.
 
-While it is full, you cannot receive mail or save drafts.
+A full mailbox cannot receive mail or save drafts.
 
 To free up space, delete messages that you no longer need, and then empty
 Trash and Junk. You can also ask your administrator for a larger quota.

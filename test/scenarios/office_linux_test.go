@@ -70,7 +70,7 @@ func TestOffice(t *testing.T) {
 	o.awaitSent("Subject: offer")
 	o.awaitOnce(stolen, "Subject: offer")
 	o.awaitOnce(stolen, "Subject: spam")
-	o.covey("sending", "remove", stolen)
+	o.covey("sending", "remove", stolen, "--yes")
 
 	for _, c := range sessions {
 		if _, err := c.IMAP("NOOP"); err != nil {
@@ -87,6 +87,7 @@ func TestOffice(t *testing.T) {
 		t.Errorf("the full mailbox has %d copies (%v), want its copy to wait", n, err)
 	}
 	o.covey("user", "set", full, "--quota", "1GiB")
+	o.covey("queue", "retry", "--all") // on a slow machine, the backoff is minutes by now
 	o.awaitOnce(full, "Subject: minutes")
 	if n := o.remote.Copies("victim@far.example", ""); n > 0 {
 		t.Errorf("the stolen account has sent %d messages", n)

@@ -215,6 +215,7 @@ func (l *listExpander) reserveQueued(ctx context.Context, m *storage.OutgoingMes
 	if n <= maxKept {
 		return l.largestDelivery(), nil
 	}
+	n += directory.MaxMembers // for inOtherDomains, because a reservation cannot grow
 	held := l.deliveryMemory.OnDemand(int64(n) * destinationBytes)
 	return held, held.Reserve(ctx)
 }

@@ -20,6 +20,10 @@ type Account struct {
 	// fail temporarily, so that the two servers never assign the same UID.
 	Migrating bool
 
+	// OnOldServer means that a migrating account has not moved yet. If its domain has a split route, its
+	// mail goes to the old server instead of being deferred.
+	OnOldServer bool `json:",omitempty"`
+
 	// AsOf is the directory's log index (Service.Applied) just before the account was looked up for
 	// a login, and otherwise 0. A revocation (see Ending) ends only the sessions whose AsOf is
 	// below its own index.

@@ -115,3 +115,6 @@ const LevelPooledSessions = feature.LevelPooledSessions
 
 // LevelOffice adds exceptions to lists of everyone, quota warnings, and holds that cover forwarded mail.
 const LevelOffice = feature.LevelOffice
+
+// LevelRoutes adds the route table, accounts on the old server of a split domain, and journal entries.
+const LevelRoutes = feature.LevelRoutes

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -13,6 +14,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/recent"
+	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/internal/runhash"
 	"github.com/covey-mail/covey/internal/snapshot"
 	"github.com/covey-mail/covey/internal/wire"
@@ -49,6 +51,8 @@ type Config struct {
 // observes every command applied before the read.
 type State struct {
 	cfg Config
+
+	routes atomic.Pointer[routing.Table] // replaced while mu is held
 
 	// mu guards the fields below it. It must also be held to modify the fields guarded by viewMu.
 	// Lock order: mu, then viewMu.

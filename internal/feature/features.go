@@ -105,4 +105,6 @@ var (
 	PooledSessions = Feature{level: LevelPooledSessions, name: "pooled connections for relayed sessions"}
 
 	QuotaWarnings = Feature{level: LevelOffice, name: "quota warnings and the list of nearly full accounts"}
+
+	Routes = Feature{level: LevelRoutes, name: "routes"}
 )

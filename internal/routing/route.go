@@ -1,0 +1,64 @@
+// Package routing defines the route table: where mail goes next, which hosts are devices or gateways,
+// which domains are journaled, and which host names belong to a domain.
+//
+// The directory stores the routes and publishes them as a Table. This package only validates and looks
+// them up. It opens no connection, and cannot decrypt a password.
+package routing
+
+import (
+	"net/netip"
+
+	"github.com/covey-mail/covey"
+)
+
+// A Kind says what a route matches and what it does. The values are stored.
+type Kind string
+
+// The kinds of routes.
+const (
+	Recipient Kind = "recipient" // mail for the remote domain Match goes to Hop
+	Sender    Kind = "sender"    // outbound mail of the accounts in the domain Match goes to Hop
+	Split     Kind = "split"     // mail for accounts in the domain Match that have not moved yet goes to Hop
+	Device    Kind = "device"    // the network Match may send as Account on the device listener
+	Gateway   Kind = "gateway"   // the network Match relays mail from the Internet to the cluster
+	Journal   Kind = "journal"   // the mail of the domain Match is copied to Archive
+	Hostname  Kind = "hostname"  // the host name Match gets a certificate, for the users of Domain
+)
+
+// A TLSMode says how the connection to a next hop is protected. The values are stored.
+type TLSMode string
+
+// The TLS modes. A login requires one that verifies the certificate.
+const (
+	StartTLS      TLSMode = "starttls"      // STARTTLS with a verified certificate
+	ImplicitTLS   TLSMode = "implicit"      // TLS from the start, with a verified certificate
+	Opportunistic TLSMode = "opportunistic" // STARTTLS if it is offered, with any certificate
+	NoTLS         TLSMode = "none"
+)
+
+// A Hop is the server to which a route sends mail.
+type Hop struct {
+	Host     string // a name or an IP address; its MX records are not used
+	Port     uint16
+	TLS      TLSMode
+	CA       string // certificates in PEM that replace the system's roots, or empty
+	User     string // empty means no login
+	Password string // encrypted with the cluster secret
+}
+
+// A Route is one entry of the table. Kind and Match identify it.
+type Route struct {
+	Kind Kind
+
+	// Match is a domain or host name in lowercase ASCII, or a network in canonical CIDR notation.
+	Match string
+
+	Hop     Hop             // for Recipient, Sender and Split
+	Clients []netip.Prefix  // for Split: the addresses from which the old server connects
+	Account covey.AccountID // for Device; for Journal, the account of a local Archive
+	Archive covey.Address   // for Journal
+	Domain  string          // for Hostname, in the form of Match
+}
+
+// Name identifies the route in traces, logs and messages, as in "sender example.org".
+func (r Route) Name() string { return string(r.Kind) + " " + r.Match }

@@ -1,0 +1,92 @@
+package routing
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/idna"
+)
+
+// A Table is an immutable set of routes. A nil Table is empty.
+type Table struct {
+	all    []Route
+	byKind map[Kind][]Route // sorted by Match
+}
+
+// NewTable returns a table of the given routes, which must differ in their names.
+func NewTable(routes ...Route) *Table {
+	t := &Table{all: slices.Clone(routes), byKind: make(map[Kind][]Route)}
+	slices.SortFunc(t.all, func(a, b Route) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Match, b.Match))
+	})
+	for _, r := range t.all {
+		t.byKind[r.Kind] = append(t.byKind[r.Kind], r)
+	}
+	return t
+}
+
+// All returns the routes, sorted by name. The caller must not modify them.
+func (t *Table) All() []Route {
+	if t == nil {
+		return nil
+	}
+	return t.all
+}
+
+// Of returns the routes of one kind, sorted by name. The caller must not modify them.
+func (t *Table) Of(kind Kind) []Route {
+	if t == nil {
+		return nil
+	}
+	return t.byKind[kind]
+}
+
+// Has reports whether there is a route of the given kind.
+func (t *Table) Has(kind Kind) bool { return len(t.Of(kind)) > 0 }
+
+// Get returns the route whose Match is exactly the given text.
+func (t *Table) Get(kind Kind, match string) (Route, bool) {
+	routes := t.Of(kind)
+	i, ok := slices.BinarySearchFunc(routes, match, func(r Route, match string) int { return cmp.Compare(r.Match, match) })
+	if !ok {
+		return Route{}, false
+	}
+	return routes[i], true
+}
+
+// ForDomain returns the route for a domain or host name in any spelling.
+func (t *Table) ForDomain(kind Kind, domain string) (Route, bool) {
+	if !t.Has(kind) {
+		return Route{}, false
+	}
+	ascii, err := idna.Lookup.ToASCII(domain)
+	if err != nil {
+		ascii = strings.ToLower(domain)
+	}
+	return t.Get(kind, ascii)
+}
+
+// ForClient returns the route with the narrowest network that contains addr.
+func (t *Table) ForClient(kind Kind, addr netip.Addr) (Route, bool) {
+	if !t.Has(kind) {
+		return Route{}, false
+	}
+	addr = addr.Unmap()
+	for bits := addr.BitLen(); bits > 0; bits-- {
+		if r, ok := t.Get(kind, netip.PrefixFrom(addr, bits).Masked().String()); ok {
+			return r, true
+		}
+	}
+	return Route{}, false
+}
+
+// Outbound returns the route for mail to a remote domain. As in Postfix, the recipient's route wins.
+// The sender domain is that of the account or alias that causes the mail, and may be empty.
+func (t *Table) Outbound(senderDomain, recipientDomain string) (Route, bool) {
+	if r, ok := t.ForDomain(Recipient, recipientDomain); ok {
+		return r, true
+	}
+	return t.ForDomain(Sender, senderDomain)
+}

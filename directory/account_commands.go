@@ -13,9 +13,16 @@ type AddAccounts struct {
 	Accounts []NewAccount
 	Update   bool // update the password of an existing account instead of failing with Exists
 	Time     time.Time
+
+	OnOldServer bool // for the accounts that are new; the version encodes it
 }
 
-func (AddAccounts) format() commandFormat { return commandFormat{version1, typeAddAccounts} }
+func (c AddAccounts) format() commandFormat {
+	if c.OnOldServer {
+		return commandFormat{version19, typeAddAccounts}
+	}
+	return commandFormat{version1, typeAddAccounts}
+}
 
 func (c AddAccounts) changes() dumpChange {
 	var d dumpChange
@@ -93,12 +100,13 @@ func (s *State) addAccount(a NewAccount, c AddAccounts) (AddResult, error) {
 	if !ok {
 		return AddResult{Err: errNoSuchDomain(a.Address.Domain)}, nil
 	}
+	template := Account{Created: c.Time, Migrating: c.OnOldServer, OnOldServer: c.OnOldServer}
 	current, err := s.read(a.Address)
 	switch {
 	case err != nil:
 		return AddResult{}, err
 	case current.origin() != FromCovey:
-		return s.takeOver(current, a, c.Time.Unix())
+		return s.takeOver(current, a, template)
 	case current.targets != nil:
 		return AddResult{Err: covey.Errorf(covey.Exists, "%s is an alias; remove it first with `covey alias remove %s`", a.Address, a.Address)}, nil
 	case current.account != nil && !c.Update:
@@ -108,11 +116,12 @@ func (s *State) addAccount(a NewAccount, c AddAccounts) (AddResult, error) {
 	case current.account != nil:
 		return AddResult{Account: current.account.ID, Outcome: Updated}, s.replacePassword(*current.account, a.Hash, a.Verifier)
 	}
-	return s.insertAccount(a, d, c.Time.Unix())
+	return s.insertAccount(a, d, template)
 }
 
-// insertAccount creates an account.
-func (s *State) insertAccount(a NewAccount, d domain, created int64) (AddResult, error) {
+// insertAccount creates an account with the creation time and migration stage of template.
+func (s *State) insertAccount(a NewAccount, d domain, template Account) (AddResult, error) {
+	created := template.Created.Unix()
 	id := s.meta.nextAccount
 	shard := ShardFor(id, s.meta.shards)
 	quota := a.Quota
@@ -124,12 +133,15 @@ func (s *State) insertAccount(a NewAccount, d domain, created int64) (AddResult,
 		m.accounts++
 		m.unverified += lacksVerifier(a.Hash, a.Verifier)
 	})
-	s.publishEntry(a.Address, entry{kindAccount, Account{ID: id, Shard: shard, Quota: quota, Created: unixTime(created)}})
+	s.publishEntry(a.Address, entry{kindAccount, Account{
+		ID: id, Shard: shard, Quota: quota, Created: unixTime(created),
+		Migrating: template.Migrating, OnOldServer: template.OnOldServer,
+	}})
 	if err := s.count(a.Address.Domain, 1, 0); err != nil {
 		return AddResult{}, err
 	}
-	err := s.db.exec("INSERT INTO account VALUES (?, ?, ?, ?, ?, ?, ?, 0, ?, 0, 0)",
-		int64(id), d.id, a.Address.Local, int64(shard), a.Hash, a.Verifier, quota, created)
+	err := s.db.exec("INSERT INTO account VALUES (?, ?, ?, ?, ?, ?, ?, 0, ?, 0, ?)",
+		int64(id), d.id, a.Address.Local, int64(shard), a.Hash, a.Verifier, quota, created, template.migrationStage())
 	return AddResult{Account: id, Outcome: Added}, err
 }
 

@@ -217,6 +217,9 @@ func appendRecord(t []byte, domain int64, local string, e entry) []byte {
 	if e.account.Migrating {
 		flags |= flagMigrating
 	}
+	if e.account.OnOldServer {
+		flags |= flagOnOldServer
+	}
 	return append(t, flags)
 }
 
@@ -224,6 +227,7 @@ func appendRecord(t []byte, domain int64, local string, e entry) []byte {
 const (
 	flagDisabled = 1 << iota
 	flagMigrating
+	flagOnOldServer
 )
 
 // A record decodes one record from the front of b.
@@ -266,6 +270,7 @@ func (r *record) entry() entry {
 	e.account = Account{
 		ID: covey.AccountID(r.uint()), Shard: covey.ShardID(r.uint()), Quota: r.int(), Created: unixTime(r.int()),
 		Disabled: r.b[0]&flagDisabled != 0, Migrating: r.b[0]&flagMigrating != 0, Origin: e.account.Origin,
+		OnOldServer: r.b[0]&flagOnOldServer != 0,
 	}
 	r.b = r.b[1:]
 	return e

@@ -93,7 +93,7 @@ func (s *Service) AddAccount(ctx context.Context, addr covey.Address, secret str
 		return Account{}, fmt.Errorf("add account %s: %w", addr, err)
 	}
 	a := NewAccount{Address: s.state.canonical(addr), Hash: hash, Verifier: verifier, Quota: quota}
-	result, err := s.propose(ctx, AddAccounts{Accounts: []NewAccount{a}, Time: s.now()})
+	result, err := s.propose(ctx, AddAccounts{Accounts: []NewAccount{a}, Time: s.now(), OnOldServer: createsOnOldServer(ctx)})
 	if err != nil {
 		return Account{}, err
 	}

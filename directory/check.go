@@ -79,6 +79,9 @@ func (s *State) checkTables(report func(format string, args ...any)) error {
 	if err := s.checkShares(report); err != nil {
 		return err
 	}
+	if err := (routeStore{s}).check(report); err != nil {
+		return err
+	}
 	return s.checkCluster(report)
 }
 

@@ -4,10 +4,11 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// AddDomain adds a local domain.
+// AddDomain adds a local domain. It fails with Denied if the domain has a recipient route.
 type AddDomain struct {
 	Name string
 	Time time.Time
@@ -29,6 +30,9 @@ func (c AddDomain) apply(s *State) (any, error) {
 	}
 	if len(s.domains) >= MaxDomains {
 		return covey.Errorf(covey.Limit, "the limit of %d domains has been reached", MaxDomains), nil
+	}
+	if r, ok := s.routes.Load().ForDomain(routing.Recipient, c.Name); ok {
+		return covey.Errorf(covey.Denied, "mail for %s is routed to another server; first run `covey route remove %s`", c.Name, r.Name()), nil
 	}
 	d := domain{id: s.meta.nextDomain, created: c.Time}
 	s.updateMeta(func(m *meta) { m.nextDomain++ })
@@ -62,6 +66,9 @@ func (c RemoveDomain) apply(s *State) (any, error) {
 		return covey.Errorf(covey.Denied, "domain %s still has aliases (%d); list them with `covey alias list` and remove them with `covey alias remove`", c.Name, d.aliases), nil
 	}
 	if err := s.releaseDomain(c.Name); err != nil {
+		return nil, err
+	}
+	if err := (routeStore{s}).removeDomain(c.Name); err != nil {
 		return nil, err
 	}
 	if err := s.dropFromGrants(c.Name); err != nil {

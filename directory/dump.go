@@ -10,7 +10,7 @@ import (
 
 // A Dump is one page of the directory's logical contents, without the nodes and the shard map.
 // Exactly one field is set. The first page is the head. It is followed by the domains, the accounts
-// in ID order, the aliases, the shares and the audit log. A change moves few page boundaries, if
+// in ID order, the aliases, the shares, the routes and the audit log. A change moves few page boundaries, if
 // any, so most unchanged pages encode to the same bytes in every dump.
 //
 // Backups store the JSON encoding, so its names must not change.
@@ -20,6 +20,7 @@ type Dump struct {
 	Accounts []DumpedAccount `json:"accounts,omitempty"`
 	Aliases  []DumpedAlias   `json:"aliases,omitempty"`
 	Shares   []Share         `json:"shares,omitempty"`
+	Routes   []DumpedRoute   `json:"routes,omitempty"`
 	Audit    []AuditEntry    `json:"audit,omitempty"`
 }
 
@@ -32,7 +33,7 @@ type DumpHead struct {
 	// the caller can stop and reuse that dump's pages. Different versions may have equal contents.
 	Version string `json:"version"`
 
-	// Secrets holds the cluster secrets that seal the DKIM keys and some texts, with the active one
+	// Secrets holds the cluster secrets that seal DKIM keys, routes and some texts, with the active one
 	// first. The directory does not know them: the node adds them, and Load ignores them.
 	Secrets [][]byte `json:"secrets,omitempty"`
 
@@ -91,6 +92,7 @@ type DumpedAccount struct {
 	Quota          int64                 `json:"quota,omitempty"`
 	Disabled       bool                  `json:"disabled,omitempty"`
 	Migrating      bool                  `json:"migrating,omitempty"`
+	OnOldServer    bool                  `json:"on_old_server,omitempty"`
 	Origin         Origin                `json:"origin,omitempty"`
 	Info           map[string]string     `json:"info,omitempty"`
 	Authenticators []DumpedAuthenticator `json:"authenticators,omitempty"`
@@ -100,7 +102,7 @@ type DumpedAccount struct {
 func (a *DumpedAccount) Account() Account {
 	return Account{
 		ID: a.ID, Shard: a.Shard, Address: a.Address.Address(), Quota: a.Quota, Disabled: a.Disabled,
-		Migrating: a.Migrating, Created: a.Created, Origin: a.Origin,
+		Migrating: a.Migrating, OnOldServer: a.OnOldServer, Created: a.Created, Origin: a.Origin,
 	}
 }
 
@@ -162,7 +164,7 @@ func (s *State) Dump(ctx context.Context, fn func(*Dump) error) error {
 	if err := fn(&Dump{Head: head}); err != nil {
 		return err
 	}
-	for _, read := range []func(*Dump) (bool, error){d.readDomains, d.readAccounts, d.readAliases, d.readShares, d.readAudit} {
+	for _, read := range []func(*Dump) (bool, error){d.readDomains, d.readAccounts, d.readAliases, d.readShares, d.readRoutes, d.readAudit} {
 		for more := true; more; {
 			var page Dump
 			if err = ctx.Err(); err == nil {
@@ -171,7 +173,7 @@ func (s *State) Dump(ctx context.Context, fn func(*Dump) error) error {
 			if err != nil {
 				return fmt.Errorf("dump directory: %w", err)
 			}
-			if len(page.Domains)+len(page.Accounts)+len(page.Aliases)+len(page.Shares)+len(page.Audit) == 0 {
+			if len(page.Domains)+len(page.Accounts)+len(page.Aliases)+len(page.Shares)+len(page.Routes)+len(page.Audit) == 0 {
 				continue
 			}
 			if err := fn(&page); err != nil {

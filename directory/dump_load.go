@@ -109,12 +109,16 @@ func (c RestoreAccount) apply(s *State) (any, error) {
 	}
 	s.updateMeta(func(m *meta) { m.nextAccount = max(m.nextAccount, a.ID+1) })
 	a.Shard, a.Migrating = ShardFor(a.ID, s.meta.shards), false
+	a.OnOldServer = false
 	a.recover(c.Address, uint64(max(c.Time.Unix(), 0)))
 	return a.Account(), s.bringBack(a)
 }
 
 // bringBack stores an account that was removed, and makes the references to and from it work again.
 func (s *State) bringBack(a DumpedAccount) error {
+	if err := (routeStore{s}).follow(a.Account()); err != nil {
+		return err
+	}
 	if err := s.insertDumped(a); err != nil || !s.bindsReferences() {
 		return err
 	}
@@ -168,6 +172,7 @@ func splitPage(d *Dump) (list []Command) {
 	for _, part := range splitList(d.Shares, appendShare) {
 		list = append(list, LoadShares{part})
 	}
+	list = append(list, routePages(d.Routes)...)
 	return append(list, adminPages(d)...)
 }
 
@@ -238,6 +243,9 @@ func (s *Service) checkDumpLevel(c Command) error {
 	}
 	if !feature.CompanyLogins.On(s.Level()) && slices.ContainsFunc(dumpedAccounts(c), companyLogin) {
 		return feature.CompanyLogins.Err()
+	}
+	if slices.ContainsFunc(dumpedAccounts(c), func(a DumpedAccount) bool { return a.OnOldServer }) {
+		return feature.Routes.Require(s.Level())
 	}
 	return nil
 }
@@ -392,7 +400,7 @@ func (s *State) insertDumped(a DumpedAccount) error {
 		}
 	}
 	return s.db.exec("INSERT INTO account VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", id, s.domains[addr.Domain].id, addr.Local,
-		int64(a.Shard), a.Hash, a.Verifier, a.Quota, a.Disabled, a.Created.Unix(), int64(a.Origin), a.Migrating)
+		int64(a.Shard), a.Hash, a.Verifier, a.Quota, a.Disabled, a.Created.Unix(), int64(a.Origin), a.Account().migrationStage())
 }
 
 func (s *State) loadAlias(a DumpedAlias) (any, error) {

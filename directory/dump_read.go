@@ -13,6 +13,7 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/routing"
 )
 
 // Sizes of dump pages.
@@ -44,6 +45,7 @@ type dumper struct {
 	endAccount  covey.AccountID
 	lastAlias   aliasKey
 	shares      []Share
+	routes      []routing.Route
 	lastAudit   uint64
 	endAudit    uint64 // inclusive
 
@@ -93,6 +95,7 @@ func (s *State) beginDump() (*dumper, *DumpHead, error) {
 	d := &dumper{
 		state: s, db: s.db, endAccount: m.nextAccount, shares: s.shares.all(), domainNames: make(map[int64]string, len(s.domains)),
 		oldKeys: make(map[int64][]DumpedKey), oldAccounts: make(map[covey.AccountID]*DumpedAccount), oldAliases: make(map[aliasKey]*DumpedAlias),
+		routes: s.routes.Load().All(),
 	}
 	for name, domain := range s.domains {
 		d.domains = append(d.domains, namedDomain{name, domain})
@@ -221,7 +224,7 @@ func (db *database) dumpAccounts(first, end covey.AccountID) (list []DumpedAccou
 			index[int64(c.ID)] = len(list)
 			list = append(list, DumpedAccount{
 				ID: c.ID, Shard: c.Shard, Address: DumpedAddress(c.Address), Created: c.Created, Hash: c.Hash, Verifier: c.Verifier,
-				Quota: c.Quota, Disabled: c.Disabled, Migrating: c.Migrating, Origin: c.Origin,
+				Quota: c.Quota, Disabled: c.Disabled, Migrating: c.Migrating, OnOldServer: c.OnOldServer, Origin: c.Origin,
 			})
 			return nil
 		})

@@ -77,7 +77,7 @@ func appendDumpedAccount(b []byte, a DumpedAccount) []byte {
 	b = appendDumpedAddress(wire.AppendUint(wire.AppendUint(b, uint64(a.ID)), uint64(a.Shard)), a.Address)
 	b = appendTime(appendTime(b, a.Created), a.Removed)
 	b = wire.AppendInt(wire.AppendBytes(wire.AppendBytes(b, a.Hash), a.Verifier), a.Quota)
-	b = append(wire.AppendBool(wire.AppendBool(b, a.Disabled), a.Migrating), byte(a.Origin))
+	b = append(wire.AppendBool(b, a.Disabled), byte(a.Account().migrationStage()), byte(a.Origin))
 	b = wire.AppendList(b, slices.Sorted(maps.Keys(a.Info)), func(b []byte, key string) []byte {
 		return wire.AppendBytes(wire.AppendBytes(b, key), a.Info[key])
 	})
@@ -89,8 +89,15 @@ func appendDumpedAccount(b []byte, a DumpedAccount) []byte {
 func readDumpedAccount(r *wire.Reader) DumpedAccount {
 	a := DumpedAccount{
 		ID: readDumpedID(r), Shard: covey.ShardID(readUint32(r)), Address: readDumpedAddress(r), Created: readTime(r), Removed: readTime(r),
-		Hash: readHash(r), Verifier: readHash(r), Quota: readDumpedQuota(r), Disabled: r.Bool(), Migrating: r.Bool(), Origin: Origin(r.Byte()),
+		Hash: readHash(r), Verifier: readHash(r), Quota: readDumpedQuota(r), Disabled: r.Bool(),
 	}
+	stage := r.Byte()
+	if stage > stageOnOldServer {
+		r.Fail("invalid migration stage")
+	}
+	a.Migrating = stage != stageOpen
+	a.OnOldServer = stage == stageOnOldServer
+	a.Origin = Origin(r.Byte())
 	if a.Origin > Withdrawn {
 		r.Fail("invalid origin")
 	}

@@ -51,15 +51,15 @@ func (c SyncAccount) apply(s *State) (any, error) {
 }
 
 // takeOver converts an external account or alias to an account managed by Covey.
-func (s *State) takeOver(current row, a NewAccount, created int64) (AddResult, error) {
+func (s *State) takeOver(current row, a NewAccount, template Account) (AddResult, error) {
 	if a.Quota == DefaultQuota {
 		a.Quota = s.meta.quota
 	}
-	return s.putAccount(current, a, s.domains[a.Address.Domain], Account{Created: unixTime(created)})
+	return s.putAccount(current, a, s.domains[a.Address.Domain], template)
 }
 
 // putAccount creates an account or updates an external one, replacing any external alias at its
-// address. It copies Disabled and Origin from template, and also Created if the account is new.
+// address. It copies Disabled and Origin from template, and a new account is as in insertAccount.
 func (s *State) putAccount(current row, a NewAccount, d domain, template Account) (AddResult, error) {
 	if current.targets != nil {
 		if err := s.dropAlias(a.Address); err != nil {
@@ -69,7 +69,7 @@ func (s *State) putAccount(current row, a NewAccount, d domain, template Account
 	result := AddResult{Outcome: Updated}
 	if current.account == nil {
 		var err error
-		if result, err = s.insertAccount(a, d, template.Created.Unix()); err != nil {
+		if result, err = s.insertAccount(a, d, template); err != nil {
 			return result, err
 		}
 		if current, err = s.read(a.Address); err != nil {
@@ -178,5 +178,8 @@ func (c Withdraw) apply(s *State) (any, error) {
 	}
 	withdrawn := *current.account
 	withdrawn.Hash, withdrawn.Verifier, withdrawn.Disabled, withdrawn.Origin = "", "", true, Withdrawn
+	if err := (routeStore{s}).follow(withdrawn.Account); err != nil {
+		return nil, err
+	}
 	return nil, s.replaceAccount(*current.account, withdrawn)
 }

@@ -30,6 +30,7 @@ const (
 	version16 = 16 // standbys
 	version17 = 17 // invitations and lists
 	version18 = 18 // exceptions to lists of everyone
+	version19 = 19 // routes, and accounts on the old server
 
 	newestVersion = byte(len(versionFeatures) - 1)
 )
@@ -53,6 +54,7 @@ var versionFeatures = [...]feature.Feature{
 	version16: feature.Standbys,
 	version17: feature.Invitations,
 	version18: feature.ListExceptions,
+	version19: feature.Routes,
 }
 
 // Command types. They are stored in the log, so a combination of version and type is never reassigned.
@@ -127,6 +129,11 @@ const (
 	typeCancelInvitation    = 132
 	typeEditList            = 135
 	typeLoadList            = 136
+	typeSetRoute            = 140
+	typeRemoveRoute         = 141
+	typeLoadRoutes          = 142
+	typeResealRoutes        = 143
+	typeSetOnOldServer      = 144
 )
 
 // A commandFormat is the first two bytes of an encoded command.
@@ -219,6 +226,12 @@ var decoders = map[commandFormat]decoder{
 	{version17, typeLoadList}:            decoderOf(readLoadList),
 	{version18, typeEditList}:            decoderOf(readEditExceptions),
 	{version18, typeLoadList}:            decoderOf(readLoadExceptions),
+	{version19, typeAddAccounts}:         decoderOf(readAddOnOldServer),
+	{version19, typeSetRoute}:            decoderOf(readSetRoute),
+	{version19, typeRemoveRoute}:         decoderOf(readRemoveRoute),
+	{version19, typeLoadRoutes}:          decoderOf(readLoadRoutes),
+	{version19, typeResealRoutes}:        decoderOf(readResealRoutes),
+	{version19, typeSetOnOldServer}:      decoderOf(readSetOnOldServer),
 }
 
 // Encode returns the form in which c is replicated and logged.

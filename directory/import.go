@@ -164,7 +164,7 @@ func (s *Service) AddAccounts(ctx context.Context, accounts []NewAccount) (resul
 		for i := range batch {
 			batch[i].Address = s.state.canonical(batch[i].Address)
 		}
-		more, err := resultOf[[]AddResult](ctx, s, AddAccounts{Accounts: batch, Time: s.now()})
+		more, err := resultOf[[]AddResult](ctx, s, AddAccounts{Accounts: batch, Time: s.now(), OnOldServer: createsOnOldServer(ctx)})
 		if err != nil {
 			return results, err
 		}
@@ -218,7 +218,7 @@ func looksLikePasswd(value string) bool {
 // add hashes the batch's plaintext passwords and proposes the batch as one command.
 func (im *importer) add(ctx context.Context, batch []line) error {
 	im.hashAll(ctx, batch)
-	c := AddAccounts{Update: true, Time: im.service.now()}
+	c := AddAccounts{Update: true, Time: im.service.now(), OnOldServer: createsOnOldServer(ctx)}
 	var sent []line
 	for _, l := range batch {
 		switch {

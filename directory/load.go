@@ -39,6 +39,10 @@ func (s *State) reload() error {
 	if err != nil {
 		return err
 	}
+	routes, err := s.db.loadRoutes()
+	if err != nil {
+		return err
+	}
 	h := newCaches(s.cfg)
 	if err := s.db.loadAddresses(h.addresses, m.accounts); err != nil {
 		return err
@@ -54,6 +58,7 @@ func (s *State) reload() error {
 	defer s.viewMu.Unlock()
 	s.meta, s.domains, s.cluster, s.texts, s.caches = m, domains, c, texts, h
 	s.admins, s.shares = admins, shares
+	s.routes.Store(routes)
 	s.hashes = runhash.History{}
 	s.hashes.Add(m.applied, m.hash)
 	s.changed = allEvents
@@ -101,6 +106,7 @@ func scanEntry(q *sqlite.Stmt) entry {
 	return entry{kindAccount, Account{
 		ID: id, Shard: covey.ShardID(q.ColumnInt64(4)), Quota: q.ColumnInt64(5),
 		Created: unixTime(q.ColumnInt64(6)), Disabled: q.ColumnBool(7), Migrating: q.ColumnBool(8), Origin: origin,
+		OnOldServer: q.ColumnInt64(8) == stageOnOldServer,
 	}}
 }
 

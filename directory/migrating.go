@@ -10,8 +10,8 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// SetMigrating sets or clears Account.Migrating. Setting it ends the account's sessions. The result
-// is the Account.
+// SetMigrating sets or clears Account.Migrating. Setting it ends the account's sessions, and clearing
+// it also clears OnOldServer. The result is the Account.
 type SetMigrating struct {
 	Account   covey.AccountID
 	Migrating bool
@@ -30,14 +30,25 @@ func readSetMigrating(r *wire.Reader) SetMigrating {
 }
 
 func (c SetMigrating) apply(s *State) (any, error) {
-	a, err := s.readID(c.Account)
+	return changeMigration(s, c.Account, func(a *Account) {
+		a.Migrating = c.Migrating
+		a.OnOldServer = a.OnOldServer && c.Migrating
+	})
+}
+
+// changeMigration lets change set an account's Migrating and OnOldServer fields, and stores them. The
+// results are as in Command.apply.
+func changeMigration(s *State, id covey.AccountID, change func(*Account)) (any, error) {
+	a, err := s.readID(id)
 	if err != nil {
 		return nil, err
 	}
 	if a == nil {
-		return covey.Errorf(covey.NotFound, "unknown account ID %d", c.Account), nil
+		return covey.Errorf(covey.NotFound, "unknown account ID %d", id), nil
 	}
-	if c.Migrating && !a.Migrating {
+	wasMigrating := a.Migrating
+	change(&a.Account)
+	if a.Migrating && !wasMigrating {
 		s.endSessions(a.ID)
 		s.viewMu.Lock()
 		s.secrets.Delete(a.ID)
@@ -46,9 +57,8 @@ func (c SetMigrating) apply(s *State) (any, error) {
 			return nil, err
 		}
 	}
-	a.Migrating = c.Migrating
 	s.publishEntry(a.Address, row{account: a}.entry())
-	return a.Account, s.db.exec("UPDATE account SET migrating = ? WHERE id = ?+0", c.Migrating, int64(a.ID))
+	return a.Account, s.db.exec("UPDATE account SET migrating = ? WHERE id = ?+0", a.migrationStage(), int64(a.ID))
 }
 
 // ErrMigrating is wrapped in the error for a delivery to, or a login of, a migrating account.

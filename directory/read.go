@@ -17,14 +17,15 @@ const numAccountColumns = 10
 func scanAccount(q *sqlite.Stmt, domain string) *Credentials {
 	return &Credentials{
 		Account: Account{
-			ID:        covey.AccountID(q.ColumnInt64(0)),
-			Address:   covey.Address{Local: q.ColumnText(1), Domain: domain},
-			Shard:     covey.ShardID(q.ColumnInt64(2)),
-			Quota:     q.ColumnInt64(5),
-			Disabled:  q.ColumnBool(6),
-			Created:   unixTime(q.ColumnInt64(7)),
-			Origin:    Origin(q.ColumnInt64(8)),
-			Migrating: q.ColumnBool(9),
+			ID:          covey.AccountID(q.ColumnInt64(0)),
+			Address:     covey.Address{Local: q.ColumnText(1), Domain: domain},
+			Shard:       covey.ShardID(q.ColumnInt64(2)),
+			Quota:       q.ColumnInt64(5),
+			Disabled:    q.ColumnBool(6),
+			Created:     unixTime(q.ColumnInt64(7)),
+			Origin:      Origin(q.ColumnInt64(8)),
+			Migrating:   q.ColumnBool(9),
+			OnOldServer: q.ColumnInt64(9) == stageOnOldServer,
 		},
 		Hash:     q.ColumnText(3),
 		Verifier: q.ColumnText(4),

@@ -65,6 +65,9 @@ func (c RenameAccount) apply(s *State) (any, error) {
 	if err := s.db.exec("UPDATE account SET domain = ?, local = ? WHERE id = ?+0", s.domains[c.To.Domain].id, c.To.Local, int64(a.ID)); err != nil {
 		return nil, err
 	}
+	if err := (routeStore{s}).follow(a.Account); err != nil {
+		return nil, err
+	}
 	if err := s.touchAdmin(a.ID); err != nil {
 		return nil, err
 	}

@@ -160,6 +160,9 @@ func (db *database) verify(h snapshot.Header) error {
 	if err == nil {
 		_, err = db.loadCluster()
 	}
+	if err == nil {
+		_, err = db.loadRoutes()
+	}
 	return err
 }
 

@@ -429,6 +429,7 @@ func (s *State) recover(replay func(after uint64, apply func([]seglog.Command) [
 	defer s.viewMu.Unlock()
 	s.meta, s.domains, s.cluster, s.texts = temp.meta, temp.domains, temp.cluster, temp.texts
 	s.caches, s.hashes, s.admins, s.shares = temp.caches, temp.hashes, temp.admins, temp.shares
+	s.routes.Store(temp.routes.Load())
 	s.changed = allEvents
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"strings"
 
 	"zombiezen.com/go/sqlite"
 
@@ -58,6 +59,9 @@ func readSetText(r *wire.Reader) SetText {
 }
 
 func (c SetText) apply(s *State) (any, error) {
+	if strings.HasPrefix(c.Name, routePrefix) {
+		return covey.Errorf(covey.Invalid, "the name %q is reserved for a route", c.Name), nil
+	}
 	if _, ok := s.texts[c.Name]; !ok && len(s.texts) >= maxTexts && c.Value != "" {
 		return covey.Errorf(covey.Limit, "the limit of %d configuration texts has been reached", maxTexts), nil
 	}
@@ -78,7 +82,7 @@ func (c SetText) apply(s *State) (any, error) {
 
 func (db *database) loadTexts() (map[string]string, error) {
 	texts := make(map[string]string)
-	err := db.query("SELECT name, value FROM text", nil, func(q *sqlite.Stmt) error {
+	err := db.query("SELECT name, value FROM text WHERE name NOT GLOB '"+routePrefix+"*'", nil, func(q *sqlite.Stmt) error {
 		texts[q.ColumnText(0)] = q.ColumnText(1)
 		return nil
 	})

@@ -10,12 +10,13 @@ const (
 	MapChanged                        // affects Service.ShardMap and Voters
 	SettingsChanged                   // affects Service.Settings and Level
 	SharesChanged                     // affects Service.Shares and StillShared
+	RoutesChanged                     // affects Service.Routes
 
-	allEvents = NodesChanged | MapChanged | SettingsChanged | SharesChanged
+	allEvents = NodesChanged | MapChanged | SettingsChanged | SharesChanged | RoutesChanged
 )
 
 // Watch registers f to be called after this node applies commands that change the node list, shard
-// map, settings or shares, and after the whole directory is replaced. The Event only indicates what
+// map, settings, shares or routes, and after the whole directory is replaced. The Event only indicates what
 // to read again. The callback runs on the goroutine that applies commands, before their results are
 // returned. It may read the directory but must not block. A watch cannot be canceled.
 //

@@ -58,6 +58,21 @@ type Route struct {
 	Account covey.AccountID // for Device; for Journal, the account of a local Archive
 	Archive covey.Address   // for Journal
 	Domain  string          // for Hostname, in the form of Match
+
+	// AccountCreated is the Unix time at which Account was created, because an ID alone may repeat after
+	// a restore. The directory sets it.
+	AccountCreated int64
+}
+
+// LostAccount replaces a route's Account when that ID may have passed to someone else. No account has it.
+const LostAccount covey.AccountID = 1<<63 - 1
+
+// LocalDomain returns the local domain without which the route cannot exist, or "" if there is none.
+func (r Route) LocalDomain() string {
+	if r.Kind == Sender || r.Kind == Split || r.Kind == Journal {
+		return r.Match
+	}
+	return r.Domain
 }
 
 // Name identifies the route in traces, logs and messages, as in "sender example.org".

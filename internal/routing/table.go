@@ -17,12 +17,36 @@ type Table struct {
 
 // NewTable returns a table of the given routes, which must differ in their names.
 func NewTable(routes ...Route) *Table {
-	t := &Table{all: slices.Clone(routes), byKind: make(map[Kind][]Route)}
-	slices.SortFunc(t.all, func(a, b Route) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Match, b.Match))
-	})
-	for _, r := range t.all {
-		t.byKind[r.Kind] = append(t.byKind[r.Kind], r)
+	all := slices.Clone(routes)
+	slices.SortFunc(all, compareNames)
+	return index(all)
+}
+
+// With returns a copy of the table in which the given routes are added or replaced.
+func (t *Table) With(routes ...Route) *Table {
+	all := append(make([]Route, 0, len(t.All())+len(routes)), t.All()...)
+	for _, r := range routes {
+		if i, found := slices.BinarySearchFunc(all, r, compareNames); found {
+			all[i] = r
+		} else {
+			all = slices.Insert(all, i, r)
+		}
+	}
+	return index(all)
+}
+
+func compareNames(a, b Route) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Match, b.Match))
+}
+
+func index(sorted []Route) *Table {
+	t := &Table{all: slices.Clip(sorted), byKind: make(map[Kind][]Route)}
+	start := 0
+	for end := 1; end <= len(sorted); end++ {
+		if kind := sorted[start].Kind; end == len(sorted) || sorted[end].Kind != kind {
+			t.byKind[kind] = sorted[start:end:end]
+			start = end
+		}
 	}
 	return t
 }

@@ -5,6 +5,8 @@
 // published, re-encrypts all keys when the secret is rotated, and removes keys that have been
 // inactive for ten days. A held or scheduled message that still refers to a removed key is signed
 // with the current one.
+//
+// The passwords of routes are encrypted and re-encrypted in the same way.
 package keys
 
 import (

@@ -140,8 +140,8 @@ func (k *Keeper) published(ctx context.Context, key directory.Key) bool {
 	return err == nil && ok
 }
 
-// Reseal re-encrypts keys with this node's primary cluster secret if they are encrypted with one of
-// its other secrets. Once it has succeeded, those other secrets are no longer needed.
+// Reseal re-encrypts keys and route passwords with this node's primary cluster secret if they are
+// encrypted with one of its other secrets. Once it has succeeded, those other secrets are no longer needed.
 func (k *Keeper) Reseal(ctx context.Context) error {
 	if !feature.DKIM.On(k.cfg.Directory.Level()) {
 		return nil // there are no keys yet
@@ -153,6 +153,9 @@ func (k *Keeper) Reseal(ctx context.Context) error {
 		err = k.cfg.Directory.Confirm(ctx)
 	}
 	if err != nil {
+		return err
+	}
+	if err := k.resealRoutes(ctx, to); err != nil {
 		return err
 	}
 	c := directory.SealKeys{Secret: to.Fingerprint()}

@@ -215,7 +215,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			t.Fatalf("Decode of the encoding of %v: %v", c, err)
 		}
-		if diff := cmp.Diff(c, again, cmp.AllowUnexported(EditAlias{})); diff != "" {
+		if diff := cmp.Diff(c, again, cmp.AllowUnexported(EditAlias{}), equateNetworks); diff != "" {
 			t.Errorf("changed on the way (-before +after):\n%s", diff)
 		}
 	})

@@ -44,12 +44,13 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-standby.golden":   standbySamples(),
 		"commands-creator.golden":   creatorSamples(),
 		"commands-invite.golden":    invitationSamples(),
+		"commands-route.golden":     routeSamples(),
 		"commands-control.golden":   {SetAuthenticator{Account: 1, Authenticator: Authenticator{accountControl, "n", []byte("v")}}},
 	} {
 		var got strings.Builder
 		for _, c := range commands {
 			fmt.Fprintf(&got, "%T %x\n", c, Encode(c))
-			if again, err := Decode(Encode(c)); err != nil || !cmp.Equal(c, again, cmpopts.EquateEmpty(), cmp.AllowUnexported(EditAlias{})) {
+			if again, err := Decode(Encode(c)); err != nil || !cmp.Equal(c, again, cmpopts.EquateEmpty(), cmp.AllowUnexported(EditAlias{}), equateNetworks) {
 				t.Errorf("%T decodes as %+v, %v", c, again, err)
 			}
 		}

@@ -141,7 +141,8 @@ func (k *Keeper) published(ctx context.Context, key directory.Key) bool {
 }
 
 // Reseal re-encrypts keys and route passwords with this node's primary cluster secret if they are
-// encrypted with one of its other secrets. Once it has succeeded, those other secrets are no longer needed.
+// encrypted with one of its other secrets. Once it has succeeded, those other secrets are
+// no longer needed.
 func (k *Keeper) Reseal(ctx context.Context) error {
 	if !feature.DKIM.On(k.cfg.Directory.Level()) {
 		return nil // there are no keys yet

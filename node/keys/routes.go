@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/peer"
 )
 
@@ -14,7 +15,19 @@ const (
 	maxRoutePassword = 1024             // bytes
 )
 
+// SetRoute encrypts a password and stores the route with it. Unlike with separate calls, this node
+// cannot finish a rotation of the secret in between.
+func (k *Keeper) SetRoute(ctx context.Context, c directory.SetRoute, password string) (err error) {
+	k.sealing.Lock()
+	defer k.sealing.Unlock()
+	if c.Route.Hop.Password, err = k.SealRoutePassword(password); err != nil {
+		return err
+	}
+	return k.cfg.Directory.RouteEditor().Set(ctx, c)
+}
+
 // SealRoutePassword encrypts the password of a route's next hop with the primary cluster secret.
+// To store it, use SetRoute instead.
 func (k *Keeper) SealRoutePassword(password string) (string, error) {
 	if password == "" || len(password) > maxRoutePassword || strings.ContainsAny(password, "\x00\r\n") {
 		return "", covey.Errorf(covey.Invalid, "the password must be one line of 1 to %d bytes", maxRoutePassword)

@@ -13,11 +13,11 @@ import (
 func TestRoutePasswordSurvivesRotation(t *testing.T) {
 	const password = " pässword "
 	w := newWorld(t)
-	sealed, err := w.SealRoutePassword(password)
-	r := routing.Route{Kind: routing.Sender, Match: "example.org", Hop: routing.Hop{Host: "relay.example", User: "u", Password: sealed}}
-	if err := errors.Join(err, w.dir.RouteEditor().Set(t.Context(), directory.SetRoute{Route: r})); err != nil {
+	r := routing.Route{Kind: routing.Sender, Match: "example.org", Hop: routing.Hop{Host: "relay.example", User: "u"}}
+	if err := w.SetRoute(t.Context(), directory.SetRoute{Route: r}, password); err != nil {
 		t.Fatal(err)
 	}
+	sealed := w.dir.Routes().All()[0].Hop.Password
 	for _, secrets := range [][]peer.Secret{{{3}}, {{2}, {1}}, {{2}}} { // the first cannot decrypt it
 		w.secrets = secrets
 		if err := w.Reseal(t.Context()); err != nil {

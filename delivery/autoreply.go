@@ -77,6 +77,7 @@ func (s *Service) sendAnswer(ctx context.Context, a Answer, to Recipient, admit 
 		p.parts[i].err = up.Err(p.parts[i].shard)
 	}
 	cmd := storage.Deliver{ID: up.ID(), Time: s.cfg.Now(), Hash: a.Hash, Summary: up.Summary().Encode(), Heading: up.Heading(), Body: up.Body()}
+	cmd.Journal = journalOf(&s.cfg, &e, p)
 	if !p.hasOutgoing() {
 		s.commitParts(ctx, p.parts, cmd, origin{})
 		keepIfNeeded(up, p.parts)

@@ -235,6 +235,7 @@ func (s *Service) commit(ctx context.Context, e Envelope, p *plan, up *mailbox.U
 	cmd := storage.Deliver{
 		ID: up.ID(), Time: s.cfg.Now(), Hash: fingerprint(p.from, up.Sum()),
 		Sender: p.from, Summary: up.Summary().Encode(), Heading: up.Heading(), Body: up.Body(),
+		Journal:      journalOf(&s.cfg, &e, p),
 		LimitPerKind: p.resolve, // the shard's leader cannot add it to a command of version 13
 	}
 	if cmd.AskAboutResends = s.cfg.QueueSupported(); cmd.AskAboutResends {
@@ -255,7 +256,7 @@ func (s *Service) commit(ctx context.Context, e Envelope, p *plan, up *mailbox.U
 	// The members of a list share one reply even in LMTP.
 	oneReply := e.OneReply || slices.ContainsFunc(e.Recipients, func(r Recipient) bool { return r.shared })
 	if oneReply && slices.ContainsFunc(p.parts, func(d part) bool { return d.retryable() }) && s.cfg.QueueSupported() {
-		if q, ok := s.queueEntry(e, p, &cmd); ok {
+		if q, ok := s.queueEntry(e, p, &cmd); ok && p.journalCoversQueue(cmd.Journal) {
 			s.enqueue(ctx, p, e.Recipients, q)
 		}
 	}
@@ -301,6 +302,7 @@ func (s *Service) enqueue(ctx context.Context, p *plan, rcpts []Recipient, q sto
 }
 
 func (s *Service) commitParts(ctx context.Context, parts []part, cmd storage.Deliver, from origin) {
+	parts = commitJournal(ctx, s, parts, &cmd, from)
 	var wg sync.WaitGroup
 	for i := range parts {
 		wg.Go(func() { s.commitPart(ctx, &parts[i], cmd, from) })
@@ -339,7 +341,7 @@ func (s *Service) commitPart(ctx context.Context, part *part, cmd storage.Delive
 		s.confirmLater(part.shard, cmd.Confirmed...)
 	} else {
 		s.open.forget(part.shard, cmd.Confirmed)
-		part.forwarded = cmd.Outgoing != part.outgoing
+		part.forwarded = cmd.Outgoing != part.outgoing || len(cmd.Journal) > 0
 		if len(part.rcpts) > maxBatch {
 			part.err = errMoreBatches
 		}

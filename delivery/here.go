@@ -161,7 +161,12 @@ func (s *Service) copyToShards(ctx context.Context, from covey.ShardID, m *stora
 	if p.forwarder != nil {
 		p.forwarder.redirect = m.Recipients[0].Forward.Cause
 	}
-	for parts := p.parts; ; {
+	journal, err := journalOfQueued(&s.cfg, from, m, rcpts)
+	if err != nil {
+		return err
+	}
+	for parts := p.parts; ; journal = ifForwarded(journal) {
+		parts[0].journal = journal
 		if err := s.copyBatch(ctx, from, m, parts, io.NewSectionReader(content, 0, summary.Size)); err != nil {
 			return err
 		}
@@ -202,6 +207,7 @@ func (s *Service) copyBatch(ctx context.Context, from covey.ShardID, m *storage.
 	// The unique hash lets the shards recognize a retry.
 	s.commitParts(ctx, parts, storage.Deliver{
 		ID: up.ID(), Time: s.cfg.Now(), Hash: queuedHash(m.ID), Sender: m.Sender, Summary: up.Summary().Encode(), Heading: up.Heading(), Body: up.Body(),
+		Journal: parts[0].journal,
 	}, origin{})
 	keepIfNeeded(up, parts)
 	s.kickForwards(parts)

@@ -254,5 +254,8 @@ func (s *Service) commitOutgoing(ctx context.Context, p *plan, cmd storage.Deliv
 		}
 		return
 	}
+	if storedJournal(*first) {
+		cmd.Journal = ifForwarded(cmd.Journal)
+	}
 	s.commitParts(ctx, p.parts[1:], cmd, p.origin)
 }

@@ -51,10 +51,11 @@ type part struct {
 	redirected    bool // the shard has queued the message for an account that is moving
 	overtaken     bool // the shard skipped recipients who got the message from a resend
 	laterBatch    bool // an earlier command has delivered to the shard's other accounts
-	forwarded     bool // the shard has queued forwards or waiting members
+	forwarded     bool // the shard has queued forwards, waiting members or journal entries
 
-	fromQueue bool              // the message comes from an outbound queue
-	members   *storage.Outgoing // waiting members that still need a command; see cutMembers
+	fromQueue bool                // the message comes from an outbound queue
+	members   *storage.Outgoing   // waiting members that still need a command; see cutMembers
+	journal   []storage.Addressee // with fromQueue: the entries of the whole batch; first part only
 }
 
 // hasOutgoing reports whether any recipient goes through the outbound queue.

@@ -185,6 +185,7 @@ func (s *Service) storeReport(ctx context.Context, shard covey.ShardID, text io.
 		return err
 	}
 	cmd.ID, cmd.Time, cmd.Summary, cmd.Heading, cmd.Body = up.ID(), s.cfg.Now(), up.Summary().Encode(), up.Heading(), up.Body()
+	cmd.Journal = journalOfCommand(&s.cfg, "", &cmd, up.Summary())
 	_, err := s.cfg.Mailboxes.Insist(ctx, shard, cmd)
 	if err == nil || covey.KindOf(err) == covey.Unknown {
 		up.Keep()

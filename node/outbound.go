@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/feature"
@@ -69,6 +70,7 @@ func (n *Node) newOutbound() error {
 		Stop:     scheduled.Guard{Directory: e.directory, Shards: e.shards, Mailboxes: e.mailboxes, Logger: n.cfg.Logger.With("component", "outbound")}.Stop,
 		SendHold: e.directory.SendHold, Results: n.sendLimits.NoteResults,
 		Signer: n.keys.Signer, AwaitKey: n.awaitKey, Local: e.directory.Local, Deliver: n.delivery.DeliverHere,
+		Archiver: delivery.Archiver{Service: n.delivery},
 		Ask: func(ctx context.Context, node covey.NodeID, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, cluster.MethodOutgoing, request)
 		},

@@ -19,6 +19,7 @@ import (
 func Author(m *storage.OutgoingMessage, r *storage.OutgoingRecipient, isLocal func(domain string) bool) covey.AccountID {
 	local := staysLocal(*r) || isLocal(r.Domain)
 	switch f := &r.Forward; {
+	case r.IsJournal():
 	case !r.Forwarded() && (!local || m.NotBefore.Sub(m.Time) >= minWithdrawDelay):
 		return m.Account
 	case r.Forwarded() && !local && f.Account == 0 && f.Sender == storage.SenderLoggedIn:

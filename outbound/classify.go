@@ -160,6 +160,9 @@ func (s *sender) result(j job, to storage.OutgoingRecipient, end storage.Attempt
 		Selection: storage.Selection{Message: m.Number, Recipients: []uint32{to.Number}}, End: end,
 		Reply: strings.ToValidUTF8(reply[:min(len(reply), maxReply)], ""),
 	}
+	if to.IsJournal() {
+		return s.journalResult(j, to, r)
+	}
 	if end == storage.PutOff {
 		r.Until = j.leaderTime(s.cfg.Now())
 		if s.sending.Err() == nil { // no backoff if this node aborted the attempt

@@ -141,6 +141,7 @@ func (d *dispatcher) poll() {
 	d.mu.Unlock()
 	var waiting, held, pending int
 	var oldest time.Time
+	var journal journalCounts
 	for id, t := range led {
 		r, err := d.cfg.Shards.Local(id)
 		if err != nil {
@@ -154,6 +155,8 @@ func (d *dispatcher) poll() {
 		counts := t.scan.advance(d.cfg, r, countBatch/len(led)+1)
 		held += counts.held
 		pending += counts.pending
+		journal.entries += counts.journal.entries
+		journal.oldest = max(journal.oldest, counts.journal.oldest)
 		waiting += recipients
 		if oldest.IsZero() || since.Before(oldest) {
 			oldest = since
@@ -168,6 +171,8 @@ func (d *dispatcher) poll() {
 	d.cfg.Metrics.setQueue(waiting, oldest, d.cfg.Now())
 	d.cfg.Metrics.held.Set(float64(held))
 	d.cfg.Metrics.pending.Set(float64(pending))
+	d.cfg.Metrics.journal.Set(float64(journal.entries))
+	d.cfg.Metrics.journalAge.Set(journal.oldest.Seconds())
 }
 
 // startPassLocked starts a pass. If one is already running, it schedules another to follow it.
@@ -221,6 +226,14 @@ func (d *dispatcher) pass(t *leaderTerm) error {
 		var due []dueMail
 		for _, dest := range list {
 			if dest.Due.After(now) || !t.paused[dest.Domain].IsZero() || d.cfg.holds(dest.Domain) {
+				continue
+			}
+			if isJournalQueue(dest.Domain) {
+				entries, err := d.dueJournal(t, shard, dest.Domain, now)
+				if err != nil {
+					return err
+				}
+				due = append(due, entries...)
 				continue
 			}
 			messages, err := t.due(shard, dest.Domain, now)

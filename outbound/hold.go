@@ -12,7 +12,7 @@ var onHold = failure{text: "outbound mail is on hold", untried: true}
 // for local recipients is still delivered.
 func (c *Config) holds(domain string) bool {
 	held, _ := c.Hold()
-	return held && !c.Local(domain)
+	return held && !c.Local(domain) && !isJournalQueue(domain)
 }
 
 // expiry returns when a recipient expires, or the zero time if it does not. The lifetime of a message

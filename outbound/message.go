@@ -53,6 +53,9 @@ func reserve(ctx context.Context, held *memory.Reservation, summary *message.Sum
 // open reads and signs a message, and adds the memory that this needs to the reservation.
 func (s *sender) open(ctx context.Context, j *job, held *memory.Reservation) (*signedMessage, error) {
 	m := &j.Message
+	if m.Recipients[0].IsJournal() {
+		return s.openJournal(ctx, j, held)
+	}
 	stored, summary, err := s.cfg.Mail(ctx, j.Shard, m)
 	if err == nil {
 		err = reserve(ctx, held, summary)
@@ -69,13 +72,18 @@ func (s *sender) open(ctx context.Context, j *job, held *memory.Reservation) (*s
 			return nil, err
 		}
 	}
+	return sm, s.sign(ctx, j, sm, summary)
+}
+
+// sign adds a DKIM signature to sm, if there is a key for it.
+func (s *sender) sign(ctx context.Context, j *job, sm *signedMessage, summary *message.Summary) error {
 	key, err := s.signer(ctx, j, summary)
 	if err != nil || key == nil {
-		return sm, err
+		return err
 	}
-	sm.header, sm.size, err = key.Sign(sm.mail.Open(), m.Time)
+	sm.header, sm.size, err = key.Sign(sm.mail.Open(), j.Message.Time)
 	sm.size += int64(len(sm.header))
-	return sm, err
+	return err
 }
 
 // autoReplyAuthor returns the local author of a vacation reply, and the zero Address for other

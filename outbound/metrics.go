@@ -19,6 +19,8 @@ type Metrics struct {
 	held       prometheus.Gauge
 	pending    prometheus.Gauge
 	remoteSent prometheus.Counter
+	journal    prometheus.Gauge
+	journalAge prometheus.Gauge
 }
 
 // NewMetrics returns unregistered Metrics.
@@ -45,6 +47,12 @@ func NewMetrics() *Metrics {
 		pending: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "covey_outbound_pending", Help: "Queued recipients that are neither on hold nor scheduled for later, in the shards that this node leads.",
 		}),
+		journal: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "covey_journal_queued", Help: "Journal entries that wait for their archives, in the shards that this node leads.",
+		}),
+		journalAge: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "covey_journal_oldest_seconds", Help: "Age of the oldest journal entry that waits for its archive, in the shards that this node leads.",
+		}),
 		remoteSent: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "covey_outbound_remote_sent_total", Help: "Recipients that a remote server or the smarthost has accepted from this node.",
 		}),
@@ -58,7 +66,7 @@ func NewMetrics() *Metrics {
 
 // Collectors returns the collectors, which the caller registers once.
 func (m *Metrics) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.Uncertain, m.attempts, m.dane, m.queued, m.oldest, m.held, m.pending, m.remoteSent}
+	return []prometheus.Collector{m.Uncertain, m.attempts, m.dane, m.queued, m.oldest, m.held, m.pending, m.remoteSent, m.journal, m.journalAge}
 }
 
 // setQueue records the number of queued recipients and the age of the oldest message.

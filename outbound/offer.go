@@ -27,10 +27,11 @@ type offerKey struct {
 func (o offers) add(list []storage.OutgoingMessage, now time.Time) {
 	for i := range list {
 		for _, r := range list[i].Recipients {
-			if o[r.Domain] == nil {
-				o[r.Domain] = make(map[offerKey]time.Time)
+			domain := queuedDomain(&r)
+			if o[domain] == nil {
+				o[domain] = make(map[offerKey]time.Time)
 			}
-			o[r.Domain][offerKey{recipientID{list[i].Number, r.Number}, r.Tries}] = now
+			o[domain][offerKey{recipientID{list[i].Number, r.Number}, r.Tries}] = now
 		}
 	}
 }

@@ -90,6 +90,9 @@ type Config struct {
 	// Forwarder may be nil if no forwards are queued.
 	Forwarder Forwarder
 
+	// Archiver may be nil if no journal entries are queued.
+	Archiver Archiver
+
 	// Signer returns the DKIM key with the given name. If Signer or its result is nil, the message
 	// is sent unsigned.
 	Signer func(key string) (*sign.Signer, error)

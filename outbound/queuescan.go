@@ -9,6 +9,7 @@ const countBatch = 500
 type queueCounts struct {
 	held    int // wait for the operator
 	pending int // wait for a successful attempt
+	journal journalCounts
 }
 
 // A queueScan counts a shard's queued recipients. The shard stores no such totals, so the scan reads
@@ -35,6 +36,10 @@ func (s *queueScan) advance(cfg *Config, shard storage.OutgoingReader, limit int
 	return queueCounts{
 		held:    max(s.previous.held, s.current.held),
 		pending: max(s.previous.pending, s.current.pending),
+		journal: journalCounts{
+			entries: max(s.previous.journal.entries, s.current.journal.entries),
+			oldest:  max(s.previous.journal.oldest, s.current.journal.oldest),
+		},
 	}
 }
 
@@ -43,6 +48,8 @@ func (c *queueCounts) add(cfg *Config, m *storage.OutgoingMessage) {
 	for _, r := range m.Recipients {
 		switch {
 		case r.State != storage.Waiting && r.State != storage.Trying:
+		case r.IsJournal():
+			c.journal.add(m, r.Forward.Journal, cfg.Now())
 		case r.Held:
 			c.held++
 		case !scheduled && !cfg.holds(r.Domain):

@@ -34,7 +34,7 @@ func TestQueueScan(t *testing.T) {
 			}
 		}
 	}
-	expect(queueCounts{0, 1}, queueCounts{0, 2}, queueCounts{1, 2})
+	expect(queueCounts{held: 0, pending: 1}, queueCounts{held: 0, pending: 2}, queueCounts{held: 1, pending: 2})
 	q.messages[4].Recipients[0].Held = false
-	expect(queueCounts{1, 2}, queueCounts{1, 2}, queueCounts{0, 3})
+	expect(queueCounts{held: 1, pending: 2}, queueCounts{held: 1, pending: 2}, queueCounts{held: 0, pending: 3})
 }

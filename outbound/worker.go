@@ -83,6 +83,9 @@ func (w *worker) send(j job) []storage.AttemptResult {
 	if !s.hasLeaderContact(j.Shard) {
 		return s.failAll(j, to, failure{text: errNoLeaderContact.Error(), untried: true})
 	}
+	if results := s.storeJournal(j); results != nil {
+		return results
+	}
 	if held, rest := s.cfg.splitHeld(&j.Message); len(held) > 0 { // the job was offered before the hold began
 		results := s.failAll(j, held, onHold)
 		if j.Message.Recipients = rest; len(rest) > 0 {
@@ -143,6 +146,9 @@ func (w *worker) sendRemote(j job, to []storage.OutgoingRecipient) []storage.Att
 		data, err = s.open(s.stopping, &j, held)
 	} else {
 		data, err = s.openForward(s.stopping, &j, f, held)
+	}
+	if errors.Is(err, errOwnReport) {
+		return []storage.AttemptResult{s.result(j, to[0], storage.Accepted, err.Error())}
 	}
 	if err != nil {
 		return s.failAll(j, to, s.unreadable(j, err))

@@ -49,6 +49,7 @@ type effects struct {
 	refs      references // of the message
 	stored    int        // new messages, each of which refers to the body
 	redirects []Addressee
+	diverted  bool     // the message follows an account that has moved
 	envelope  *Actions // supplies the envelope of redirects; nil if there are none
 }
 
@@ -133,7 +134,8 @@ func (m *machine) canRedirect(c *Deliver, a *Actions, earlier int) bool {
 		n += len(o.Recipients)
 	}
 	invalid := func(to Addressee) bool { return to.check() != nil || !to.Forwarded() || to.Forward.Skip }
-	return n <= MaxAddressees && m.outgoing.recipients+n <= maxOutgoingRows && len(a.Sender) <= maxAddressText &&
+	rows := n + len(c.Journal)
+	return n <= MaxAddressees && rows <= maxRows && m.outgoing.recipients+rows <= maxOutgoingRows && len(a.Sender) <= maxAddressText &&
 		!slices.ContainsFunc(a.Redirects, invalid)
 }
 

@@ -114,6 +114,7 @@ type Deliver struct {
 	NotResendOf       []covey.DeliveryID // with AskAboutResends: deliveries that this is not a resend of
 	ResendOf          []covey.DeliveryID // with AskAboutResends: deliveries that this may be a resend of
 	Outgoing          *Outgoing          // remote recipients; nil if there are none
+	Journal           []Addressee        // journal entries; stored unless the message is a resend to all recipients
 	Rest              []Rest             // recipients in other shards
 	Sender            string             // reverse-path, for Outgoing and Rest; empty for <>
 	Reports           []Report           // if the message is a DSN, the recipients it reports on

@@ -41,6 +41,8 @@ func Decode(b []byte) (Command, error) {
 		c = r.commandV13(r.Byte())
 	case version14:
 		c = r.commandV14(r.Byte())
+	case version15:
+		c = r.commandV15(r.Byte())
 	default:
 		r.Fail("unknown command version")
 	}

@@ -63,7 +63,7 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 	}
 	m.advanceClock(c.Time)
 	r.Placed = make([]Placed, len(c.Recipients))
-	fx := effects{refs: refs}
+	fx := effects{refs: refs, diverted: diverted != nil && len(diverted.Rest) > 0}
 	var claimed []bool
 	for i := range c.Recipients {
 		p, discarded := m.deliverTo(c, i, r.Placed[:i], &fx)

@@ -31,6 +31,7 @@ import (
 //   - Version 13 adds Forward.Resolution and Forward.SenderAccount (resolution.go), and
 //     Undelete.KeepIdentical (encode_retained.go).
 //   - Version 14 adds Undelete.ToInbox (encode_retained.go).
+//   - Version 15 adds Deliver.Journal (encode_journal.go).
 const (
 	version1  = 1
 	version2  = 2
@@ -46,6 +47,7 @@ const (
 	version12 = 12
 	version13 = 13
 	version14 = 14
+	version15 = 15
 )
 
 // Deliver flags. From version 2 on, they are stored in the byte after the command type.
@@ -101,7 +103,8 @@ func Encode(c Command) []byte { return AppendEncoded(nil, c) }
 
 // AppendEncoded appends the encoding of c to b. For a command with a body, it grows b at most once.
 func AppendEncoded(b []byte, c Command) []byte {
-	return appendBeforeVersion13(appendOwnersPrefix(slices.Grow(b, sizeHint(c)), c), c)
+	b = appendJournalPrefix(slices.Grow(b, sizeHint(c)), c)
+	return appendBeforeVersion13(appendOwnersPrefix(b, c), c)
 }
 
 // appendBeforeVersion13 appends the encoding of c without a prefix of version 13.
@@ -126,7 +129,7 @@ func sizeHint(c Command) int {
 		if c.Outgoing != nil {
 			n += 256 + 112*len(c.Outgoing.Recipients)
 		}
-		return n + 96*(len(c.Rest)+len(c.Filed))
+		return n + 96*(len(c.Rest)+len(c.Filed)) + 256*len(c.Journal)
 	case Append:
 		return 256 + len(c.Heading) + len(c.Summary) + len(c.Body.Inline)
 	case MoveBody:

@@ -207,7 +207,7 @@ func (r decoder) movedOutgoing() movedRow {
 		rcpt.Number, rcpt.Domain, rcpt.State, rcpt.Held, rcpt.Due = uint32(i), r.String(), RecipientState(r.Byte()), r.Bool(), fromSeconds(r.Int())
 		row.Recipients = append(row.Recipients, *rcpt)
 	}
-	if err != nil || n > MaxAddressees {
+	if err != nil || n > maxRows {
 		r.Fail("malformed outbound message")
 	}
 	return row

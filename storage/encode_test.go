@@ -37,7 +37,8 @@ func samples() map[string]Command {
 			Confirmed:  []covey.DeliveryID{{Node: 1, Boot: 2, Seq: 3}},
 			Summary:    []byte("summary"), Body: Body{Inline: []byte("body"), Size: 4},
 		},
-		"deliver-chunks": Deliver{ID: id, Time: noon, Recipients: []Recipient{{5, "", nil}}, Body: Body{Upload: id, Chunks: 4, Size: 1 << 20}},
+		"deliver-journal": journalSample(id),
+		"deliver-chunks":  Deliver{ID: id, Time: noon, Recipients: []Recipient{{5, "", nil}}, Body: Body{Upload: id, Chunks: 4, Size: 1 << 20}},
 		"append": Append{
 			Account: 5, Mailbox: "Drafts", Time: noon, Date: time.Unix(-1, 0).UTC(), Flags: covey.NewFlags(covey.Draft, "$a", "$b"),
 			Quota: 1 << 40, Summary: []byte("s"), Body: Body{Inline: []byte("body"), Size: 4},
@@ -345,4 +346,13 @@ func FuzzStored(f *testing.F) {
 			}
 		}
 	})
+}
+
+func journalSample(id covey.DeliveryID) Deliver {
+	return Deliver{ID: id, Time: noon, Recipients: []Recipient{{5, "INBOX", nil}}, Journal: []Addressee{{
+		Address: "vault@example.net", Domain: "@example.org", Notify: NotifyNever, Forward: Forward{Journal: &Journal{
+			Domain: "example.org", Archive: 9, Sender: "s@example.com", Spellings: []string{"example.org"}, IfForwarded: true,
+			Recipients: []JournalRecipient{{"all@example.org", []string{"a@example.org"}, 2}}, Forwards: []AliasTarget{{"a@example.com", "a@example.org"}},
+		}},
+	}}}
 }

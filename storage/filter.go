@@ -127,7 +127,7 @@ func HasRecipient(b []byte, match func(account covey.AccountID, prefix []byte) b
 	r := decoder{wire.NewReader(b)}
 	version, typ := r.Byte(), r.Byte()
 	switch {
-	case typ != typeDeliver && version != version10 && !hasAbandoned(b) && (version != version13 || typ != typeOwners):
+	case typ != typeDeliver && version != version10 && version != version15 && !hasAbandoned(b) && (version != version13 || typ != typeOwners):
 		return false
 	case version > version4: // rare, and has a different layout
 		c, err := Decode(b)

@@ -36,6 +36,9 @@ type Forward struct {
 	Resolution *Resolution `json:",omitempty"`
 
 	Cause Cause `json:",omitzero"`
+
+	// Journal is set, instead of all other fields, in a journal entry.
+	Journal *Journal `json:",omitempty"`
 }
 
 // A Cause names the users who caused a recipient to be queued, so that their holds can cover it. It is
@@ -77,7 +80,9 @@ const (
 )
 
 // IsZero reports whether the recipient is an ordinary one without a Resolution or Cause.
-func (f Forward) IsZero() bool { return f.Via == "" && f.Resolution == nil && f.Cause == Cause{} }
+func (f Forward) IsZero() bool {
+	return f.Via == "" && f.Resolution == nil && f.Cause == Cause{} && f.Journal == nil
+}
 
 // Forwarded reports whether the recipient is one whom the sender did not address.
 func (a *Addressee) Forwarded() bool { return a.Forward.Via != "" }
@@ -166,6 +171,9 @@ const causeMarker = 0x7f
 
 func appendNotify(b []byte, a *Addressee) []byte {
 	f := &a.Forward
+	if f.Journal != nil {
+		return appendJournal(append(b, journalMarker), f.Journal)
+	}
 	if f.Cause != (Cause{}) {
 		b = append(b, causeMarker)
 		b = wire.AppendUint(b, uint64(f.Cause.Writer))
@@ -183,6 +191,9 @@ func appendNotify(b []byte, a *Addressee) []byte {
 // notify decodes the output of appendNotify.
 func (r decoder) notify() (Notify, Forward) {
 	n := r.Byte()
+	if n == journalMarker {
+		return NotifyNever, Forward{Journal: r.journal()}
+	}
 	var cause Cause
 	if n == causeMarker {
 		cause = Cause{Writer: r.account(), Forwarder: r.account(), Kept: r.Bool()}

@@ -190,7 +190,7 @@ const (
 // is fixedtext.AccountHeld or fixedtext.AccountReleased. Such a Hold skips the recipients that are being
 // tried, because the result of the attempt would replace the mark.
 type ChangeOutgoing struct {
-	Selection // an empty recipient list selects all recipients
+	Selection // an empty recipient list selects all recipients, but no journal entry
 	Change    OutgoingChange
 	Time      time.Time
 	Reason    string // for GiveUp, replaces OutgoingRecipient.Reply unless empty
@@ -239,7 +239,8 @@ type Destination struct {
 }
 
 // An OutgoingReader reads a shard's outbound queue. Methods that search for recipients return
-// messages that contain only the matching recipients.
+// messages that contain only the matching recipients. Large journal entries can make a page shorter
+// than its limit.
 type OutgoingReader interface {
 	// Outgoing returns a message with all its recipients.
 	Outgoing(number uint64) (OutgoingMessage, error)

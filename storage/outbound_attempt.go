@@ -17,7 +17,7 @@ func (m *machine) outgoingMessage(number uint64) *OutgoingMessage {
 
 // recipient returns a recipient of an outbound message, or nil if it does not exist.
 func (m *machine) recipient(message uint64, n uint32) *OutgoingRecipient {
-	if message > m.entry.Index || n >= MaxAddressees {
+	if message > m.entry.Index || n >= maxRows {
 		return nil
 	}
 	return m.t.recipient(keyOf(message, n))
@@ -58,6 +58,7 @@ func (m *machine) changeRecipients(s Selection, fn func(*OutgoingMessage, *Outgo
 		msg.Unfinished = unfinished
 		m.t.putUnfinished(msg)
 	}
+	settleJournal(m, msg)
 	return changed
 }
 
@@ -205,9 +206,7 @@ func (m *machine) changeOutgoing(c *ChangeOutgoing, r *Result) error {
 		}
 	}
 	if len(c.Recipients) == 0 {
-		for _, rcpt := range m.t.recipients(c.Message) {
-			c.Recipients = append(c.Recipients, rcpt.Number)
-		}
+		c.Recipients = ordinaryNumbers(m, c.Message)
 	}
 	m.advanceClock(c.Time)
 	r.addOutgoing(c.Message, m.changeRecipients(c.Selection, c.changeRecipient))
@@ -217,6 +216,9 @@ func (m *machine) changeOutgoing(c *ChangeOutgoing, r *Result) error {
 func (c *ChangeOutgoing) changeRecipient(msg *OutgoingMessage, rcpt *OutgoingRecipient) bool {
 	switch c.Change {
 	case Hold, Release:
+		if rcpt.dormant() {
+			return false
+		}
 		held := c.Change == Hold
 		if rcpt.Held == held || !rcpt.State.pending() || c.Reason == fixedtext.AccountHeld && rcpt.State == Trying {
 			return false
@@ -253,7 +255,7 @@ func (c *ChangeOutgoing) changeRecipient(msg *OutgoingMessage, rcpt *OutgoingRec
 
 func (m *machine) withdraw(c *Withdraw, r *Result) error {
 	msg := m.outgoingMessage(c.Message)
-	if msg == nil || c.Account == 0 || msg.Account != c.Account {
+	if msg == nil || c.Account == 0 || msg.Account != c.Account || msg.Unfinished == len(pendingJournal(m, c.Message)) {
 		return covey.Errorf(covey.NotFound, "outbound message %d of account %d", c.Message, c.Account)
 	}
 	to, err := m.target(c.Account, c.Mailbox)
@@ -268,13 +270,12 @@ func (m *machine) withdraw(c *Withdraw, r *Result) error {
 		return err
 	}
 	var list []string
-	waiting := 0
 	for _, rcpt := range m.t.recipients(c.Message) {
+		if rcpt.IsJournal() {
+			continue
+		}
 		if rcpt.Tries > 0 || rcpt.State.delivered() {
 			return covey.Errorf(covey.Denied, "message %d may already have been sent", c.Message)
-		}
-		if rcpt.State.pending() {
-			waiting++
 		}
 		list = append(list, rcpt.Address)
 	}
@@ -286,8 +287,12 @@ func (m *machine) withdraw(c *Withdraw, r *Result) error {
 	extents, _ := m.t.extents(body)
 	draft := m.planDraftRestore(msg, c.Mailbox, c.Flags)
 	m.advanceClock(c.Time)
-	m.outgoing.waiting -= waiting
-	m.dropOutgoing(msg) // the restored message takes over the body reference
+	m.t.ref(body, 1) // for the restored message
+	if len(pendingJournal(m, c.Message)) == 0 {
+		m.removeOutgoing(c.Message)
+	} else {
+		removeRecipients(m, c.Message)
+	}
 	m.unconfirmed.withdraw(remotePlacement(msg.Hash, hashAddresses(list)), c.Message)
 	if draft != nil {
 		m.t.ref(body, -1)

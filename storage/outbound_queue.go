@@ -75,6 +75,9 @@ func (m *machine) checkNonlocal(c *Deliver) error {
 			return err
 		}
 	}
+	if err := c.checkJournal(m.outgoing.recipients); err != nil {
+		return err
+	}
 	return m.checkReports(c.Reports)
 }
 
@@ -82,7 +85,7 @@ func (o *Outgoing) check() error {
 	switch {
 	case len(o.Recipients) == 0 || o.Return > ReturnHeader:
 		return covey.Errorf(covey.Invalid, "invalid outbound message: %d recipients, RET %d", len(o.Recipients), o.Return)
-	case len(o.Recipients) > MaxAddressees:
+	case len(o.Recipients) > maxRows || countOrdinary(o.Recipients) > MaxAddressees:
 		return covey.Errorf(covey.Limit, "%w", covey.Boundf("too many remote recipients, at most %d", MaxAddressees))
 	case len(o.EnvelopeID) > maxEnvelopeText:
 		return tooLong("ENVID", maxEnvelopeText)
@@ -155,6 +158,8 @@ func (m *machine) deliverNonlocal(c *Deliver, r *Result, fx *effects) (refs int)
 		p.Outgoing = number
 	case fx.envelope != nil: // a resend to the remote recipients may still be new to a local one
 		number = m.queueOutbound(c, fx.envelope.Sender, &Outgoing{Envelope: Envelope{Expires: fx.envelope.Expires}}, fx.redirects)
+	case len(c.Journal) > 0 && (fx.diverted || len(c.Rest) > 0 || slices.ContainsFunc(r.Placed, isFirstCopy)):
+		number = m.queueOutbound(c, "", &Outgoing{}, nil)
 	}
 	if number != 0 {
 		refs++
@@ -181,9 +186,16 @@ func (m *machine) queueOutbound(c *Deliver, sender string, o *Outgoing, redirect
 	if due.Before(o.NotBefore) {
 		due = o.NotBefore
 	}
-	for _, a := range append(slices.Clip(o.Recipients), redirects...) {
+	list := append(slices.Clip(o.Recipients), redirects...)
+	list = slices.Insert(list, 0, journalEntries(c.Journal, &o.Envelope, list)...)
+	hasRecipients := countOrdinary(list) > 0 // a restore may have left them all out
+	for _, a := range list {
+		held := o.Held
+		if a.IsJournal() {
+			held = a.dormant() && hasRecipients
+		}
 		if !a.Forward.Skip {
-			msg.Recipients = append(msg.Recipients, OutgoingRecipient{Addressee: a, Number: uint32(len(msg.Recipients)), Held: o.Held, Due: due})
+			msg.Recipients = append(msg.Recipients, OutgoingRecipient{Addressee: a, Number: uint32(len(msg.Recipients)), Held: held, Due: due})
 		}
 	}
 	if msg.Unfinished = len(msg.Recipients); msg.Unfinished == 0 {

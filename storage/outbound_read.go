@@ -28,7 +28,7 @@ func (s *shard) OutgoingAfter(after uint64, limit int) ([]OutgoingMessage, error
 	var list []OutgoingMessage
 	err := s.read(func() error {
 		after = min(after, s.m.meta.applied)
-		for n := 0; n < limit; {
+		for n, addresses := 0, 0; n < limit && addresses < maxReadAddresses; {
 			after = s.m.t.nextOutgoing(after)
 			msg := s.m.t.outgoing(after)
 			if msg == nil {
@@ -39,6 +39,9 @@ func (s *shard) OutgoingAfter(after uint64, limit int) ([]OutgoingMessage, error
 			}
 			msg.Recipients = s.m.t.recipients(after)
 			n += max(len(msg.Recipients), 1)
+			for i := range msg.Recipients {
+				addresses += msg.Recipients[i].journalAddresses()
+			}
 			list = append(list, *msg)
 		}
 		return nil
@@ -91,14 +94,14 @@ func (s *shard) UnreportedOutgoing(after uint64, limit int) ([]OutgoingMessage, 
 }
 
 // outgoingWith returns the recipients that the find function selects, starting after the given
-// message number. It fetches MaxAddressees extra keys so that the last message is complete.
+// message number. It fetches maxRows extra keys so that the last message is complete.
 func (s *shard) outgoingWith(after uint64, limit int, find func(recipientKey, int) []recipientKey) ([]OutgoingMessage, error) {
 	var list []OutgoingMessage
 	err := s.read(func() error {
 		if after >= s.m.meta.applied || limit <= 0 {
 			return nil
 		}
-		keys := find(keyOf(after, 1<<recipientBits-1), limit+MaxAddressees)
+		keys := find(keyOf(after, 1<<recipientBits-1), limit+maxRows)
 		for n := limit; n < len(keys); n++ {
 			if keys[n].message() != keys[n-1].message() {
 				keys = keys[:n]
@@ -115,10 +118,14 @@ func (s *shard) outgoingWith(after uint64, limit int, find func(recipientKey, in
 func (m *machine) groupByMessage(keys []recipientKey) []OutgoingMessage {
 	var list []OutgoingMessage
 	at := map[uint64]int{}
+	addresses := 0
 	for _, key := range keys {
 		rcpt := m.t.recipient(key)
 		i, ok := at[key.message()]
 		if !ok {
+			if addresses >= maxReadAddresses {
+				break
+			}
 			msg := m.t.outgoing(key.message())
 			if msg == nil || rcpt == nil {
 				return nil // a database error, or a broken invariant that Check will report
@@ -127,6 +134,7 @@ func (m *machine) groupByMessage(keys []recipientKey) []OutgoingMessage {
 			at[key.message()], list = i, append(list, *msg)
 		}
 		if rcpt != nil {
+			addresses += rcpt.journalAddresses()
 			list[i].Recipients = append(list[i].Recipients, *rcpt)
 		}
 	}

@@ -257,7 +257,7 @@ func (s *shard) Letters(account covey.AccountID, after uint64, limit int) ([]Let
 				return err
 			}
 			if msg := s.m.t.outgoing(number); msg != nil {
-				msg.Recipients = s.m.t.recipients(number)
+				msg.Recipients = slices.DeleteFunc(s.m.t.recipients(number), OutgoingRecipient.IsJournal)
 				list = append(list, Letter{*msg, s.m.locateCopy(msg, at)})
 			}
 		}

@@ -25,6 +25,8 @@ func (m *merge) mergeOutbound(ctx context.Context) error {
 	var onHold heldAccounts
 	damage := m.src.Outgoing(ctx, m.shard, func(msg *backup.Outgoing, body backup.Body) (err error) {
 		out, byAuthor, held := pendingPart(msg)
+		// A journal entry is not the account's, but a scheduled message needs its own when it is sent.
+		out.Recipients = slices.DeleteFunc(out.Recipients, func(a storage.Addressee) bool { return a.IsJournal() && !a.Forward.Journal.Dormant })
 		if msg.Account != m.account || len(out.Recipients) == 0 || isRecalled(msg) {
 			return nil
 		}

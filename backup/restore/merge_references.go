@@ -33,6 +33,13 @@ func (m *merge) translate(ctx context.Context, out *storage.Outgoing) (err error
 	kept := out.Recipients[:0]
 	for _, r := range out.Recipients {
 		f := &r.Forward
+		if f.Journal != nil {
+			entry := *f.Journal
+			if !lookup(&entry.Archive) {
+				entry.Archive = 0
+			}
+			f.Journal = &entry
+		}
 		if f.Resolution != nil {
 			resolution := *f.Resolution
 			resolution.Accounts = nil

@@ -131,7 +131,11 @@ func emptyShard(ctx context.Context, mail *transfer.Client, id covey.ShardID) er
 		return p.add(ctx, id, step{cmd: cmd, done: func(r *storage.Result) { rejected = cmp.Or(rejected, r.Err) }})
 	}
 	err := mail.Outgoing(ctx, id, func(m *storage.OutgoingMessage) error {
-		return remove(storage.ChangeOutgoing{Selection: storage.Selection{Message: m.Number}, Change: storage.Remove, Time: time.Now()})
+		all := storage.Selection{Message: m.Number} // an empty list would skip journal entries
+		for _, r := range m.Recipients {
+			all.Recipients = append(all.Recipients, r.Number)
+		}
+		return remove(storage.ChangeOutgoing{Selection: all, Change: storage.Remove, Time: time.Now()})
 	})
 	if err == nil {
 		err = mail.Queue(ctx, id, func(q *storage.Queued) error {

@@ -173,6 +173,13 @@ groups:
         annotations:
           summary: 'Outbound mail for {{ $value }} recipients is held'
           description: 'A restore, a rejoin, an account hold or an operator has held it. Review covey queue list, then release or remove it.'
+      - alert: CoveyJournalBacklog
+        expr: max by (job) (covey_journal_oldest_seconds) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Journal reports are not reaching the archive'
+          description: 'They stay queued and use disk space. covey status names the domain, and covey queue list shows the reply of the archive.'
       - alert: CoveyOutboundQueueGrowing
         expr: sum by (job) (covey_outbound_queued) > 1000
         for: 15m

@@ -480,6 +480,8 @@ type Shard struct {
 	OldestOutgoing *time.Time `json:"outgoing_since,omitempty"` // when the oldest of them became due
 	NoPostmaster   []string   `json:"no_postmaster,omitempty"`  // domains for which some of them wait until there is a postmaster mailbox
 
+	JournalBacklog []string `json:"journal_backlog,omitempty"` // domains whose journal reports are overdue
+
 	Waiting    []string `json:"waiting_for,omitempty"` // nodes that a restore from backup is waiting for
 	Restoring  []string `json:"restoring,omitempty"`   // nodes whose replica has not finished a restore
 	Unverified bool     `json:"unverified,omitempty"`  // the leader did not respond, so the state of the replicas is unknown

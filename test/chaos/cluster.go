@@ -93,7 +93,12 @@ func newCluster(ctx context.Context, o options) (*cluster, error) {
 	}
 	c.load = &load{ledger: c.ledger, smarthost: remote, users: userNames(cmp.Or(o.users, 3*o.shards)), rate: o.rate}
 	c.publishHosts()
-	return c, c.populate(ctx)
+	err = c.populate(ctx)
+	// A pair's takeover may undo acknowledged changes, and older versions have no journal.
+	if err != nil || o.nodes == pairNodes || o.upgradeFrom != "" {
+		return c, err
+	}
+	return c, remote.journal.start(ctx, c.hosts)
 }
 
 // newMember creates a host that is configured to join peers, but does not start it.

@@ -226,6 +226,9 @@ func (s *sender) try(a *attempt) error {
 	}
 	began := time.Now()
 	for i, err := range s.conn.finish(a.text, accepted) {
+		if err == nil {
+			s.smarthost.journal.expect(a.token, address(accepted[i]))
+		}
 		switch c := mailclient.Code(err); {
 		case err == nil && (!s.lmtp && len(accepted) > 1 || s.moving.Load()):
 			s.ledger.acceptedOrQueued(messages[i], s.conn.host, began)

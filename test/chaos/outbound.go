@@ -33,7 +33,8 @@ const (
 
 // A smarthost simulates all remote mail servers. The nodes relay their outbound mail to it.
 type smarthost struct {
-	server *smtp.Server
+	server  *smtp.Server
+	journal journal
 
 	mu         sync.Mutex // guards the following fields
 	next       int
@@ -73,8 +74,13 @@ func (s *smarthostSession) Rcpt(to string, _ *smtp.RcptOptions) error {
 }
 
 func (s *smarthostSession) Data(r io.Reader) error {
-	if _, err := io.Copy(io.Discard, r); err != nil {
+	text, err := io.ReadAll(r)
+	if err != nil {
 		return err
+	}
+	if s.to[0] == archiveAddress {
+		s.journal.receive(string(text))
+		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,6 +128,7 @@ func (l *load) submit(h *host, user string) error {
 	if _, err := c.Ask("From: " + address(user) + "\r\nSubject: to " + to + "\r\n\r\nHello.\r\n."); err != nil {
 		return err
 	}
+	l.smarthost.journal.expect("to "+to, to)
 	l.smarthost.mu.Lock()
 	l.smarthost.acked[to] = time.Now()
 	l.smarthost.mu.Unlock()
@@ -136,7 +143,7 @@ func (l *load) submit(h *host, user string) error {
 // messages with too many copies.
 func (c *cluster) checkOutbound(ctx context.Context) {
 	o := c.load.smarthost
-	var queued map[string]bool
+	var queued map[string]int
 	err := c.await(ctx, queueTimeout, "the outbound queue listing", func() (err error) {
 		queued, err = c.queuedRecipients()
 		return err
@@ -147,6 +154,7 @@ func (c *cluster) checkOutbound(ctx context.Context) {
 	if err != nil {
 		return
 	}
+	o.journal.check(c.ledger, queued[archiveAddress])
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	arrived := 0
@@ -155,7 +163,7 @@ func (c *cluster) checkOutbound(ctx context.Context) {
 		case o.copies[to] > 0:
 			arrived++
 			delete(o.acked, to)
-		case !queued[to]:
+		case queued[to] == 0:
 			c.ledger.report(lost, "the message to %s was acknowledged at %s but has not arrived and is not queued", to, at.Format(logTimeFormat))
 			delete(o.acked, to)
 		}
@@ -173,9 +181,9 @@ func (c *cluster) checkOutbound(ctx context.Context) {
 	o.duplicates = 0
 }
 
-// queuedRecipients returns the recipients in the outbound queue.
-func (c *cluster) queuedRecipients() (map[string]bool, error) {
-	queued := make(map[string]bool)
+// queuedRecipients counts the messages for each recipient in the outbound queue.
+func (c *cluster) queuedRecipients() (map[string]int, error) {
+	queued := make(map[string]int)
 	for shard := range covey.ShardID(c.shards + c.addedShards) {
 		req := admin.OutgoingRequest{Shard: shard + 1}
 		for more := true; more; more = req.After != 0 {
@@ -185,7 +193,7 @@ func (c *cluster) queuedRecipients() (map[string]bool, error) {
 			}
 			for _, m := range page.Messages {
 				for _, r := range m.Recipients {
-					queued[strings.ToLower(r.Address)] = true
+					queued[strings.ToLower(r.Address)]++
 				}
 			}
 			req.After = page.Next

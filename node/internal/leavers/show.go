@@ -103,6 +103,7 @@ func (s *Service) scheduledMail(ctx context.Context, a directory.Account) (list 
 	const maxListed = 100
 	more := 0
 	err := transfer.NewClient(s.cfg.Transfer).Outgoing(ctx, a.Shard, func(m *storage.OutgoingMessage) error {
+		m.Recipients = slices.DeleteFunc(m.Recipients, storage.OutgoingRecipient.IsJournal)
 		switch {
 		case m.Account != a.ID || m.NotBefore.IsZero() || len(m.Recipients) == 0 || (&storage.Letter{OutgoingMessage: *m}).Begun():
 		case len(list) == maxListed:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/node/admin"
@@ -59,6 +60,12 @@ func matchingRecipients(r *admin.OutgoingRequest, m *storage.OutgoingMessage) (l
 		return nil
 	}
 	for _, rcpt := range m.Recipients {
+		if rcpt.IsJournal() {
+			if !selectsJournal(r, &rcpt) {
+				continue
+			}
+			rcpt.Domain = naming.DomainOf(rcpt.Address)
+		}
 		finished := rcpt.State == storage.Delivered || rcpt.State == storage.Done
 		inDomains := len(r.Domains) == 0 || belongsTo(r.Domains, m, &rcpt)
 		addressed := r.To == "" || naming.MatchesAddress(r.To, rcpt.Address, rcpt.Domain)
@@ -75,4 +82,19 @@ func belongsTo(domains []string, m *storage.OutgoingMessage, rcpt *storage.Outgo
 		return false
 	}
 	return maillog.InDomains(cmp.Or(rcpt.Forward.Via, m.Sender), domains)
+}
+
+// selectsJournal reports whether a request may select a journal entry. Only operators see entries, and only
+// a request that names the archive's address can hold or remove them.
+func selectsJournal(r *admin.OutgoingRequest, entry *storage.OutgoingRecipient) bool {
+	if len(r.Domains) > 0 || r.Author != 0 || entry.Forward.Journal.Dormant {
+		return false
+	}
+	switch r.Change {
+	case "", admin.RetryOutgoing, admin.ReleaseOutgoing:
+		return true
+	case admin.WithdrawOutgoing:
+		return false
+	}
+	return strings.EqualFold(r.To, entry.Address)
 }

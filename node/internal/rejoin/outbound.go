@@ -123,7 +123,7 @@ func (s *shardMerge) pendingPart(ctx context.Context, o *storage.OutgoingMessage
 		if r.State != storage.Waiting && r.State != storage.Trying && r.State != storage.Failed {
 			continue
 		}
-		if r.Held && restorehold.KindOf(o.Hash) != restorehold.ForReview {
+		if r.Held && !r.IsJournal() && restorehold.KindOf(o.Hash) != restorehold.ForReview {
 			hold = restorehold.ByOperator
 		}
 		for _, id := range []covey.AccountID{r.Forward.Cause.Writer, r.Forward.Cause.Forwarder} {
@@ -151,6 +151,13 @@ func (s *shardMerge) translate(ctx context.Context, f *storage.Forward, body cov
 		} else if user.ID == 0 {
 			*id = 0
 		}
+	}
+	if f.Journal != nil {
+		entry := *f.Journal
+		archive, err := s.ownerOf(ctx, entry.Archive)
+		entry.Archive = archive.ID
+		f.Journal = &entry
+		return true, err
 	}
 	unowned := func(id covey.AccountID) bool {
 		if id == 0 || err != nil {

@@ -64,6 +64,7 @@ func (g Guard) Stop(ctx context.Context, shard covey.ShardID, m *storage.Outgoin
 		return false, err
 	}
 	whole, err := r.Outgoing(m.Number) // m has only the recipients in one domain
+	whole.Recipients = slices.DeleteFunc(whole.Recipients, storage.OutgoingRecipient.IsJournal)
 	switch {
 	case err != nil || !isScheduled(&whole):
 		return false, err
@@ -156,7 +157,7 @@ func (g Guard) mail(shard covey.ShardID, m *storage.OutgoingMessage) *mailbox.Ac
 }
 
 func isScheduled(m *storage.OutgoingMessage) bool {
-	return m.Account != 0 && !m.NotBefore.IsZero() && !(&storage.Letter{OutgoingMessage: *m}).Begun()
+	return len(m.Recipients) > 0 && m.Account != 0 && !m.NotBefore.IsZero() && !(&storage.Letter{OutgoingMessage: *m}).Begun()
 }
 
 // each calls fn for the scheduled messages in the local replica. It continues after an error from fn,
@@ -172,6 +173,7 @@ func (g Guard) each(shard covey.ShardID, fn func(*storage.OutgoingMessage) error
 			return cmp.Or(first, err)
 		}
 		for i := range list {
+			list[i].Recipients = slices.DeleteFunc(list[i].Recipients, storage.OutgoingRecipient.IsJournal)
 			if after = list[i].Number; !isScheduled(&list[i]) {
 				continue
 			}

@@ -2,6 +2,7 @@ package shardview
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/covey-mail/covey/storage"
@@ -38,4 +39,23 @@ func oldestDue(from storage.OutgoingReader, now time.Time) *time.Time {
 		}
 	}
 	return nil
+}
+
+// journalBacklog returns the domains that have overdue journal entries among those that are sent next.
+func journalBacklog(from storage.OutgoingReader, now time.Time) (domains []string) {
+	const sample = 20
+	cutoff := now.Add(-15 * time.Minute)
+	overdue := func(m storage.OutgoingMessage) bool { return m.Time.Before(cutoff) && m.NotBefore.Before(cutoff) }
+	queues, _ := from.Destinations(storage.JournalPrefix, queueHead) // other queries report the error
+	for _, q := range queues {
+		domain, ok := strings.CutPrefix(q.Domain, storage.JournalPrefix)
+		if !ok {
+			break
+		}
+		list, _ := from.DueOutgoing(q.Domain, now.Add(24*time.Hour), sample)
+		if slices.ContainsFunc(list, overdue) {
+			domains = append(domains, domain)
+		}
+	}
+	return domains
 }

@@ -53,6 +53,7 @@ func (s *Service) localShards() []admin.Shard {
 				sh.Outgoing = messages
 				sh.OldestOutgoing = oldestDue(st, time.Now())
 				sh.NoPostmaster = domainsAwaitingPostmaster(st)
+				sh.JournalBacklog = journalBacklog(st, time.Now())
 			}
 		}
 		sh.Replicas = s.ReplicasOf(g)

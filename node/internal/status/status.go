@@ -75,6 +75,7 @@ func (s *Service) Status(ctx context.Context, _ admin.Empty) (admin.Status, erro
 	}
 	s.addConflictStatus(&status)
 	addPostmasterWarning(&status)
+	addJournalWarnings(&status)
 	if s.cfg.Warnings != nil {
 		for _, f := range s.cfg.Warnings() {
 			addProblem(&status, f)

@@ -2,6 +2,7 @@ package transfers
 
 import (
 	"context"
+	"slices"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
@@ -9,8 +10,17 @@ import (
 )
 
 func (s *Service) proposeAll(ctx context.Context, shard covey.ShardID, cmds []storage.Command) ([]*storage.Result, error) {
+	if !feature.Routes.On(s.cfg.Directory.Level()) && slices.ContainsFunc(cmds, hasJournal) {
+		return nil, feature.Routes.Denied()
+	}
 	adaptToLevel(cmds, s.cfg.Directory.Level())
 	return s.cfg.Shards.ProposeAll(ctx, shard, cmds)
+}
+
+// hasJournal reports whether a command restores a journal entry, which an older replica cannot decode.
+func hasJournal(cmd storage.Command) bool {
+	d, ok := cmd.(storage.Deliver)
+	return ok && d.Outgoing != nil && slices.ContainsFunc(d.Outgoing.Recipients, storage.Addressee.IsJournal)
 }
 
 // adaptToLevel removes the causes of queued recipients unless all replicas can decode them. They can come

@@ -26,7 +26,7 @@ Manage accounts
 Control mail flow
   queue, sending          Manage queued mail, and the sending limits of accounts
   spam, junk              Train the spam filter; allow or block senders
-  deliver                 Deliver a message for an MTA
+  sendmail, deliver       Send a message, or deliver one for an MTA
 Manage stored mail
   backup, restore         Make backups, and restore from them
   import, export          Copy mail from other servers or files, or to files

@@ -59,6 +59,8 @@ type commands struct {
 	Check   checkCmd   `cmd:"" help:"Verify all checksums in a data directory, and check that its data is consistent."`
 	Compact compactCmd `cmd:"" help:"Free the disk space of purged mail and compress the log now, on every node. Exit with status 1 if anything was skipped."`
 
+	Sendmail sendmailCmd `cmd:"" help:"Send a message from standard input, like sendmail. It works while the node is down."`
+
 	Junk junkCmd `cmd:"" help:"Manage allow and block lists, and each account's spam filing."`
 
 	Undelete undeleteCmd `cmd:"" help:"Recover deleted messages and folders, or a removed account."`
@@ -79,11 +81,16 @@ type commands struct {
 }
 
 func main() {
+	args := commandArgs(os.Args)
+	io := stdio{os.Stdin, os.Stdout, os.Stderr}
+	if isSendmail(args) { // a signal must kill it, or it would send half a message
+		os.Exit(run(context.Background(), args, io))
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// A second signal kills the process. Signals in the first second do not count, because
 	// timeout(1) signals both the process and its process group.
 	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })
-	os.Exit(run(ctx, os.Args[1:], stdio{os.Stdin, os.Stdout, os.Stderr}))
+	os.Exit(run(ctx, args, io))
 }
 
 // run parses args and runs the subcommand. It returns the exit status: 0 for success, 1 for a
@@ -91,6 +98,9 @@ func main() {
 func run(ctx context.Context, args []string, io stdio) int {
 	if len(args) > 0 && args[0] == "deliver" {
 		return deliver(ctx, args[1:], io)
+	}
+	if isSendmail(args) {
+		return runSendmail(ctx, args[1:], io)
 	}
 	if len(args) > 1 && args[0] == "bench" && args[1] == paper.PartCommand {
 		return paperPart(ctx, args[2:], io)

@@ -69,7 +69,7 @@ or as the node's user. The same help is available from ` + "`covey help --all` a
 [configuration reference](configuration.md).
 
 The exit status is 0 on success, 1 on failure and 2 for a usage error. The delivery agent has
-[its own exit codes](#covey-deliver).
+[its own exit codes](#covey-deliver), and so does [sendmail](#covey-sendmail).
 
 | command | description |
 |---|---|

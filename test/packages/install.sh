@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Installs the .deb, runs the service and removes the package, all in a temporary overlay
-# of the root file system. Usage: install.sh DIR DEB
+# of the root file system. Usage: install.sh DIR DEB SENDMAIL_DEB
 # Run it as root, in new mount, PID and network namespaces.
 set -euo pipefail
-top=$1 deb=$2 root=$1/root
+top=$1 deb=$2 links=$3 root=$1/root
 step() { echo "== $*"; }
 mount -t tmpfs -o size=1g tmpfs "$top"
 mkdir "$top/changed" "$top/work" "$root"
@@ -12,6 +12,7 @@ mount --rbind /dev "$root/dev"
 mount -t proc proc "$root/proc"
 mount -t tmpfs tmpfs "$root/run"
 cp "$deb" "$root/covey.deb"
+cp "$links" "$root/covey-sendmail.deb"
 ip link set lo up
 inside() { chroot "$root" "$@"; }
 
@@ -67,6 +68,23 @@ code=0
 printf 'Subject: hello\n\nhello\n' | deliver bob@example.org || code=$?
 [ "$code" = 67 ]
 [ "$(inside stat -c %a /run/covey)" = 755 ]
+
+step "covey-sendmail"
+[ "$(inside stat -c %U:%G:%a /var/spool/covey)" = covey:covey:3733 ]
+for field in Provides Conflicts Replaces; do
+  [ "$(dpkg-deb -f "$links" $field)" = mail-transport-agent ]
+  [ -z "$(dpkg-deb -f "$deb" $field)" ]
+done
+inside dpkg -i /covey-sendmail.deb
+inside newaliases | grep "covey alias import"
+inside mailq
+for sendmail in /usr/sbin/sendmail /usr/lib/sendmail; do
+  code=0
+  inside $sendmail root </dev/null || code=$?
+  [ "$code" = 78 ] # host mail is not enabled
+done
+inside dpkg --force-depends --purge covey-sendmail
+inside test ! -L /usr/sbin/sendmail
 kill "$service"
 wait "$service"
 
@@ -100,10 +118,17 @@ inside test ! -e /etc/covey/covey.toml
 inside rm /etc/covey/cluster.secret
 inside dpkg -i /covey.deb
 
+step "purge keeps unsent mail"
+inside touch /var/spool/covey/unsent.msg
+inside dpkg --purge covey
+inside rm /var/spool/covey/unsent.msg
+inside dpkg -i /covey.deb
+
 step "purge with an empty data directory"
 inside find /var/lib/covey -mindepth 1 -delete
 inside dpkg --purge covey
 inside test ! -e /var/lib/covey
+inside test ! -e /var/spool/covey
 inside test ! -e /etc/covey
 if inside getent passwd covey; then exit 1; fi
 echo "all checks passed"

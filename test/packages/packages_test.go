@@ -51,7 +51,11 @@ func TestPackages(t *testing.T) {
 		if _, err := exec.LookPath("rpm"); err != nil {
 			t.Skip("rpm is not installed")
 		}
-		holds(t, command(t, "rpm", "-qpl", built("*.rpm")), "/usr/bin/covey\n", "/usr/bin/covey-deliver\n", "/usr/lib/systemd/system/covey.service\n", "/usr/share/zsh/site-functions/_covey\n", "/THIRD-PARTY-NOTICES\n")
+		holds(t, command(t, "rpm", "-qpl", built("covey-[0-9]*.rpm")), "/usr/bin/covey\n", "/usr/bin/covey-deliver\n", "/usr/lib/systemd/system/covey.service\n", "/usr/share/zsh/site-functions/_covey\n", "/THIRD-PARTY-NOTICES\n")
+		links := built("covey-sendmail-*.rpm")
+		holds(t, command(t, "rpm", "-qpl", links), "/usr/sbin/sendmail\n", "/usr/bin/mailq\n", "/usr/bin/newaliases\n")
+		holds(t, command(t, "rpm", "-qp", "--provides", links), "MTA\n")
+		holds(t, command(t, "rpm", "-qp", "--conflicts", links), "MTA\n")
 	})
 	t.Run("deb", func(t *testing.T) {
 		if _, err := exec.LookPath("dpkg"); err != nil || os.Getuid() != 0 {
@@ -61,7 +65,7 @@ func TestPackages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Log(command(t, "unshare", "--mount", "--pid", "--net", "--fork", "--kill-child", "bash", script, t.TempDir(), built("*.deb")))
+		t.Log(command(t, "unshare", "--mount", "--pid", "--net", "--fork", "--kill-child", "bash", script, t.TempDir(), built("covey_*.deb"), built("covey-sendmail_*.deb")))
 	})
 }
 

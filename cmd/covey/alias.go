@@ -16,6 +16,7 @@ type aliasCmd struct {
 	List    aliasListCmd    `cmd:"" help:"List aliases."`
 	Show    aliasShowCmd    `cmd:"" help:"Show how many members an alias has, who can post to it, and any warnings."`
 	Remove  aliasRemoveCmd  `cmd:"" help:"Remove an alias."`
+	Import  aliasImportCmd  `cmd:"" help:"Import /etc/aliases, a sendmail virtusertable, a Postfix virtual table or the console's CSV file."`
 	Members aliasMembersCmd `cmd:"" help:"Add, remove or list the targets of an alias."`
 	Senders aliasSendersCmd `cmd:"" help:"Limit posting to an alias to named accounts."`
 }

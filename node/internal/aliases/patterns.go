@@ -6,14 +6,14 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/pagesize"
-	"github.com/covey-mail/covey/node/internal/naming"
+	"github.com/covey-mail/covey/internal/wildcard"
 )
 
 // patterns returns the first aliases and accounts whose addresses look like patterns.
 func (s *Service) patterns(ctx context.Context) (found []string, err error) {
 	const pageSize = 1000 // a read blocks changes to the directory
 	check := func(addr covey.Address) {
-		if len(found) < maxDangling && naming.LooksLikePattern(addr) {
+		if len(found) < maxDangling && wildcard.LooksLikePattern(addr) {
 			found = append(found, addr.String())
 		}
 	}

@@ -25,6 +25,9 @@ type Site struct {
 	// ProfileSettings, if not nil, replaces Settings for the Apple profile, whose URL the user chooses.
 	ProfileSettings func(*http.Request) Settings
 
+	// DomainHost, if not nil, returns the host name that replaces Settings.Host for a domain, or "".
+	DomainHost func(domain string) string
+
 	CalDAV, CardDAV string // the URLs of the calendar and contacts servers; empty if there is none
 }
 
@@ -93,6 +96,13 @@ func addressOf(r *http.Request) (covey.Address, error) {
 	return covey.ParseAddress(r.URL.Query().Get("emailaddress"))
 }
 
+func (s Site) forDomain(settings Settings, domain string) Settings {
+	if s.DomainHost != nil {
+		settings.Host = cmp.Or(s.DomainHost(domain), settings.Host)
+	}
+	return settings
+}
+
 func (s Site) servePolicy(w http.ResponseWriter, r *http.Request) {
 	if domain, ok := strings.CutPrefix(hostOf(r), "mta-sts."); !ok || !s.Local(domain) {
 		http.Error(w, "the policy is served at mta-sts.DOMAIN, for the domains of this server", http.StatusNotFound)
@@ -115,7 +125,7 @@ func (s Site) serveThunderbird(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "unknown domain: add ?emailaddress=ADDRESS with a domain of this server", http.StatusNotFound)
 		return
 	}
-	respond(w, xmlType, s.Settings().Thunderbird(domain))
+	respond(w, xmlType, s.forDomain(s.Settings(), domain).Thunderbird(domain))
 }
 
 // serveOutlook reports errors in the document, with status 200, as the protocol requires.
@@ -135,7 +145,7 @@ func (s Site) serveOutlook(w http.ResponseWriter, r *http.Request) {
 	case !s.Local(a.Domain):
 		respond(w, xmlType, outlookError(codeUnknownAddress, "unknown domain"))
 	default:
-		respond(w, xmlType, s.Settings().Outlook(a.String()))
+		respond(w, xmlType, s.forDomain(s.Settings(), a.Domain).Outlook(a.String()))
 	}
 }
 
@@ -173,8 +183,8 @@ func (s Site) serveProfile(w http.ResponseWriter, r *http.Request) {
 	case !s.Local(a.Domain):
 		http.Error(w, "unknown domain", http.StatusNotFound)
 	case s.ProfileSettings != nil:
-		s.ProfileSettings(r).ServeProfile(w, a.String(), "")
+		s.forDomain(s.ProfileSettings(r), a.Domain).ServeProfile(w, a.String(), "")
 	default:
-		s.Settings().ServeProfile(w, a.String(), "")
+		s.forDomain(s.Settings(), a.Domain).ServeProfile(w, a.String(), "")
 	}
 }

@@ -138,7 +138,9 @@ func (v *request) showDomain() (err error) {
 		return err
 	}
 	for i, c := range status.Certificates {
-		if _, parent, _ := strings.Cut(c.Name, "."); i == 0 || parent == page.Name || c.Name == page.Name { // the first is the node's own
+		_, parent, _ := strings.Cut(c.Name, ".")
+		ofDomain := parent == page.Name || c.Name == page.Name || c.Domain == page.Name
+		if i == 0 || ofDomain { // the first is the node's own
 			page.Certificates = append(page.Certificates, c)
 		}
 	}

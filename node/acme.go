@@ -19,6 +19,7 @@ import (
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/listfile"
 	"github.com/covey-mail/covey/internal/restorehold"
+	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/node/acme"
 	"github.com/covey-mail/covey/node/control"
 	"github.com/covey-mail/covey/node/internal/hostname"
@@ -193,9 +194,12 @@ func (a *acmePlanner) build(ctx context.Context, all []control.Endpoint) *acme.P
 			p.Domains = append(p.Domains, name)
 		}
 	}
+	for _, r := range dir.Routes().Of(routing.Hostname) {
+		p.DomainHosts = append(p.DomainHosts, r.Match)
+	}
 	complete := len(all) == len(dir.Nodes())
 	p.Serves = func(ctx context.Context, name string) (bool, error) {
-		addrs, err := a.dns.Addrs(ctx, name)
+		addrs, err := a.resolverFor(name).Addrs(ctx, name)
 		switch {
 		case err != nil || len(addrs) == 0:
 			return false, err
@@ -207,4 +211,18 @@ func (a *acmePlanner) build(ctx context.Context, all []control.Endpoint) *acme.P
 		return false, lookupErr
 	}
 	return p
+}
+
+// resolverFor returns a resolver with an empty cache for a domain's host name that has no certificate.
+// Its users get warnings from the moment that it moves here, and its old address may be cached for a day.
+func (a *acmePlanner) resolverFor(name string) *mx.Resolver {
+	_, routed := a.n.engine.directory.Routes().Get(routing.Hostname, name)
+	if !routed || a.n.acme.DomainCertificate(name) != nil {
+		return a.dns
+	}
+	uncached, err := a.n.newResolver()
+	if err != nil {
+		return a.dns
+	}
+	return uncached
 }

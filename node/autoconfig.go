@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/autoconfig"
 	"github.com/covey-mail/covey/httpd"
+	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/node/acme"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/control"
@@ -20,7 +21,7 @@ import (
 func (n *Node) publicRoutes() []httpd.Route {
 	site := autoconfig.Site{
 		Local: n.engine.directory.Local, Settings: n.clientSettings, ProfileSettings: n.openedSettings, Policy: n.control.Policy,
-		CalDAV: n.cfg.DAV.CalDAV, CardDAV: n.cfg.DAV.CardDAV,
+		CalDAV: n.cfg.DAV.CalDAV, CardDAV: n.cfg.DAV.CardDAV, DomainHost: n.domainHosts().offer,
 	}
 	routes := []httpd.Route{{Pattern: acme.HTTPPattern, Handler: n.acme.ServeHTTP, AllowHTTP: true}}
 	for _, r := range site.Routes() {
@@ -47,7 +48,11 @@ func (n *Node) openedSettings(r *http.Request) autoconfig.Settings {
 			s = all[i].Settings
 		}
 	}
-	s.Host = cmp.Or(n.engine.directory.ClientHostname(), fullHostname(r.Host), s.Host)
+	opened := fullHostname(r.Host)
+	if _, routed := n.engine.directory.Routes().ForDomain(routing.Hostname, opened); routed {
+		opened = "" // offered only to its own domain, and only with a certificate
+	}
+	s.Host = cmp.Or(n.engine.directory.ClientHostname(), opened, s.Host)
 	return s
 }
 

@@ -81,8 +81,8 @@ func (c *certs) config() *tls.Config {
 	return &tls.Config{GetCertificate: c.get, MinVersion: tls.VersionTLS12}
 }
 
-// get selects the certificate for a client. Configured files win, except for an mta-sts, autoconfig or
-// autodiscover name that only an ACME certificate covers.
+// get selects the certificate for a client. Configured files win, except for one of a domain's names
+// that only an ACME certificate covers.
 func (c *certs) get(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	local := c.local()
 	if c.acme == nil {

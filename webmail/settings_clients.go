@@ -1,6 +1,8 @@
 package webmail
 
 import (
+	"cmp"
+
 	"github.com/covey-mail/covey/autoconfig"
 	"github.com/covey-mail/covey/directory"
 )
@@ -12,6 +14,14 @@ type clientsPage struct {
 }
 
 func (v settingsHandler) clientSettings() autoconfig.Settings {
+	s := v.clusterClientSettings()
+	if v.s.cfg.DomainHost != nil {
+		s.Host = cmp.Or(v.s.cfg.DomainHost(v.account.Address.Domain), s.Host)
+	}
+	return s
+}
+
+func (v settingsHandler) clusterClientSettings() autoconfig.Settings {
 	if v.s.cfg.ClientsFor != nil {
 		return v.s.cfg.ClientsFor(v.r)
 	}

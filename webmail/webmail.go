@@ -99,6 +99,9 @@ type Config struct {
 	// ClientsFor, if not nil, replaces Clients with settings that depend on the request.
 	ClientsFor func(*http.Request) autoconfig.Settings
 
+	// DomainHost, if not nil, returns the host name for the mail clients of a domain, or "" for the usual one.
+	DomainHost func(domain string) string
+
 	// Proxies lists the networks that are trusted to set X-Forwarded-For and X-Forwarded-Proto.
 	Proxies []netip.Prefix
 

@@ -84,6 +84,7 @@ func (c *statusCmd) Run(ctx context.Context, io stdio) error {
 		fmt.Fprintln(io.out, c.advice(notice))
 	}
 	fmt.Fprint(io.out, c.advice(certificateText(s.Certificates)))
+	fmt.Fprint(io.out, domainHostsText(s.Certificates))
 	fmt.Fprint(io.out, c.advice(backupText(s.Backup)))
 	fmt.Fprintf(io.out, "%s\n", c.advice(outgoingText(s.Shards, time.Now())))
 	rows := make([][]string, 0, len(s.Listen))

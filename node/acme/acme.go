@@ -6,10 +6,12 @@
 // node fails, the next one continues its order and respects its backoff.
 //
 // Names are divided into groups, which are ordered independently. Group 0 has the nodes' host names,
-// so that one certificate serves clients that send no server name. The mta-sts, autoconfig and
-// autodiscover names are spread over the other groups by domain. A name that fails validation is
-// left out of its group's orders until its backoff ends, and keeps its previous certificate. If the CA
-// rejects an order without saying which name is the cause, the order is halved until that is known.
+// so that one certificate serves clients that send no server name. The domains' own host names and
+// their mta-sts, autoconfig and autodiscover names are spread over the other groups by domain.
+//
+// A name that fails validation is left out of its group's orders until its backoff ends, and keeps its
+// previous certificate. If the CA rejects an order without saying which name is the cause, the order is
+// halved until that is known.
 package acme
 
 import (
@@ -42,7 +44,10 @@ type Plan struct {
 	// Domains have mta-sts, autoconfig and autodiscover names. They are in ASCII.
 	Domains []string
 
-	// Serves reports whether such a name resolves to the cluster.
+	// DomainHosts are the domains' own host names, such as mail.example.org, in ASCII and lower case.
+	DomainHosts []string
+
+	// Serves reports whether a name of a domain resolves to the cluster.
 	Serves func(ctx context.Context, name string) (bool, error)
 
 	HTTP, ALPN bool // whether the cluster has listeners for HTTP-01 and for TLS-ALPN-01
@@ -138,8 +143,7 @@ func (l *loadedGroup) find(name string) (*issued, *tls.Certificate) {
 // HostCertificate returns the certificate for a node's host name in lower case, or nil.
 func (s *Service) HostCertificate(name string) *tls.Certificate { return s.certificate(0, name) }
 
-// DomainCertificate returns the certificate for an mta-sts, autoconfig or autodiscover name in lower
-// case, or nil.
+// DomainCertificate returns the certificate for one of a domain's names in lower case, or nil.
 func (s *Service) DomainCertificate(name string) *tls.Certificate {
 	return s.certificate(groupOf(name), name)
 }

@@ -63,13 +63,15 @@ func (s *Service) maintain(ctx context.Context) error {
 type discovery struct {
 	at      time.Time
 	domains []string
+	hosts   []string
 	names   [groups][]Name
 }
 
 // discover returns the domains' names by group. If a lookup fails, the previous result applies.
 func (s *Service) discover(ctx context.Context, p *Plan) *[groups][]Name {
 	d := &s.discovered
-	if s.cfg.Now().Sub(d.at) < discoveryInterval && slices.Equal(d.domains, p.Domains) {
+	samePlan := slices.Equal(d.domains, p.Domains) && slices.Equal(d.hosts, p.DomainHosts)
+	if s.cfg.Now().Sub(d.at) < discoveryInterval && samePlan {
 		return &d.names
 	}
 	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
@@ -91,6 +93,11 @@ func (s *Service) discover(ctx context.Context, p *Plan) *[groups][]Name {
 			}
 		})
 	}
+	for _, name := range p.DomainHosts {
+		if !slices.ContainsFunc(p.Hosts, func(host Name) bool { return host.Name == name }) {
+			work <- name
+		}
+	}
 	for _, domain := range p.Domains {
 		for _, name := range autoconfig.Names(domain) {
 			work <- name
@@ -98,7 +105,7 @@ func (s *Service) discover(ctx context.Context, p *Plan) *[groups][]Name {
 	}
 	close(work)
 	wg.Wait()
-	*d = discovery{s.cfg.Now(), p.Domains, found}
+	*d = discovery{s.cfg.Now(), p.Domains, p.DomainHosts, found}
 	return &d.names
 }
 

@@ -10,6 +10,9 @@ type Certificate struct {
 	Expires time.Time         `json:"expires,omitzero"` // omitted if there is no certificate yet
 	Renews  time.Time         `json:"renews,omitzero"`  // the next order, or the retry of a failed one
 	Error   string            `json:"error,omitempty"`  // why the last order failed
+
+	Domain    string `json:"domain,omitempty"`     // for the name of a hostname route: its domain
+	AwaitsDNS bool   `json:"awaits_dns,omitempty"` // such a name is not ordered or renewed until it resolves to the cluster
 }
 
 // A CertificateSource is where a certificate comes from.

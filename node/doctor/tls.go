@@ -43,6 +43,8 @@ func (d *Doctor) checkCertificate(c admin.Certificate) {
 		renew = acmeAdvice
 	}
 	switch {
+	case c.AwaitsDNS:
+		d.Add("certificate", admin.FindingSkipped, subject+" is not ordered or renewed until the name resolves to this cluster", "")
 	case c.Source == admin.CertificateSelfSigned && !d.Host.ACME:
 		d.Add("certificate", admin.FindingProblem, subject+" is self-signed, so mail clients will show a warning", obtainAdvice)
 	case c.Source == admin.CertificateSelfSigned || c.Expires.IsZero():

@@ -96,7 +96,7 @@ func TestAliasImportOfTables(t *testing.T) {
 		{"twice: ann", "differently"}, {"twice: bob", "differently"},
 		{"ping: pong", "depends on pong"}, {"pong: ping", "loop"},
 		{"tickets: ann, |/bin/rt", "pipe"}, {"help: tickets", "depends on tickets"},
-		{"gone: nobody", "does not exist"}, {"empty:", "no targets"}, {"*: ann", "patterns"},
+		{"gone: nobody", "does not exist"}, {"empty:", "no targets"}, {"old+*: ann", "patterns"},
 	})
 	f.expect([][2]string{
 		{"y.test anything", "unchanged"}, {"z.test anything", "covey domain add"}, {"a@z.test ann", "unknown domain"},

@@ -42,7 +42,10 @@ type Row struct {
 
 // Read splits a list into rows. A row is a table row if one of Separators is next to an address in
 // it, or if the rows above it are table rows. Lines that start with # are comments.
-func Read(b []byte) (List, error) {
+func Read(b []byte) (List, error) { return ReadTable(b, 0) }
+
+// ReadTable is like Read, but prefers the given separator unless it is 0 or the file declares one.
+func ReadTable(b []byte, sep byte) (List, error) {
 	text, err := Decode(b, "")
 	if err != nil {
 		return List{}, err
@@ -58,8 +61,8 @@ func Read(b []byte) (List, error) {
 			lines[i] = inner
 		}
 	}
-	sep := DeclaredSeparator(lines[0])
-	if sep != 0 {
+	if declared := DeclaredSeparator(lines[0]); declared != 0 {
+		sep = declared
 		lines[0] = ""
 	}
 	if first := slices.IndexFunc(lines, func(s string) bool { return strings.Contains(s, "@") && !isComment(s) }); first >= 0 && sep == 0 {

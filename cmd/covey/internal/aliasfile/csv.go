@@ -26,7 +26,7 @@ func (p *parser) readCSV(b []byte, text string) (Table, error) {
 	if csvHeader.MatchString(text) && !strings.Contains(listfile.Trim(text), "\n") { // an export of no aliases
 		return t, nil
 	}
-	list, err := listfile.Read(b)
+	list, err := listfile.ReadTable(b, headerSeparator(text))
 	if err != nil {
 		return t, err
 	}
@@ -63,6 +63,17 @@ func (p *parser) readCSV(b []byte, text string) (Table, error) {
 	}
 	slices.SortFunc(t.Entries, func(a, b Entry) int { return a.Line - b.Line })
 	return t, nil
+}
+
+// headerSeparator returns the separator in the header row, or 0. Other rows can be ambiguous, because a
+// cell may have several addresses.
+func headerSeparator(text string) byte {
+	for row := range strings.Lines(text) {
+		if i := strings.IndexAny(row, listfile.Separators); i >= 0 && csvHeader.MatchString(row) {
+			return row[i]
+		}
+	}
+	return 0
 }
 
 func csvWarnings(list listfile.List, usedColumns []int) (warnings []string) {

@@ -47,6 +47,13 @@ func (c *aliasImportCmd) Run(ctx context.Context, io stdio) error {
 	for _, warning := range table.Warnings {
 		io.warn("%s: %s", inputName(c.File), warning)
 	}
+	const manyEntries = 5000
+	switch n := len(table.Entries); {
+	case n == 0:
+		io.warn("%s has no entries", inputName(c.File))
+	case n > manyEntries && !c.DryRun:
+		io.warn("importing %d entries, which can take a few minutes", n)
+	}
 	client, err := c.client()
 	if err != nil {
 		return err

@@ -356,3 +356,11 @@ func journalSample(id covey.DeliveryID) Deliver {
 		}},
 	}}}
 }
+
+// Otherwise journaled mail would bypass filters and spam filing.
+func TestHasRecipientBehindJournal(t *testing.T) {
+	isRecipient := func(id covey.AccountID, _ []byte) bool { return id == 5 }
+	if !HasRecipient(Encode(journalSample(covey.DeliveryID{})), isRecipient) {
+		t.Error("the recipient was not found")
+	}
+}

@@ -25,7 +25,15 @@ func TestRestoreKeepsJournalEntries(t *testing.T) {
 	whole, _ := restoreInto(t, src, 1)
 	nothing := func(context.Context, covey.ShardID) error { return nil }
 	must(Shards(t.Context(), src, LostShards{IDs: []covey.ShardID{1}, Directory: c.dir.Dump, Mail: c.mail, Prepare: nothing, Open: nothing}, nil))
-	for _, queue := range [][]storage.OutgoingMessage{whole.outgoing(1), c.outgoing(1)} {
+	for _, restored := range []*testCluster{whole, c} {
+		var queue []storage.OutgoingMessage
+		err := restored.mail.Outgoing(t.Context(), 1, func(m *storage.OutgoingMessage) error {
+			queue = append(queue, *m)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
 		equal(t, "entries", len(queue), messages)
 		got := queue[0].Recipients[0]
 		equal(t, "held", got.Held, false)

@@ -21,7 +21,7 @@ import (
 func (n *Node) publicRoutes() []httpd.Route {
 	site := autoconfig.Site{
 		Local: n.engine.directory.Local, Settings: n.clientSettings, ProfileSettings: n.openedSettings, Policy: n.control.Policy,
-		CalDAV: n.cfg.DAV.CalDAV, CardDAV: n.cfg.DAV.CardDAV, DomainHost: n.domainHosts().offer,
+		CalDAV: n.cfg.DAV.CalDAV, CardDAV: n.cfg.DAV.CardDAV, DomainHost: domainHostsOf(n).offer,
 	}
 	routes := []httpd.Route{{Pattern: acme.HTTPPattern, Handler: n.acme.ServeHTTP, AllowHTTP: true}}
 	for _, r := range site.Routes() {

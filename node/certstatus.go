@@ -37,7 +37,7 @@ func (n *Node) certificates() ([]admin.Certificate, []string) {
 	if now := time.Now(); c.configured && leaf.NotAfter.Sub(now) < min(leaf.NotAfter.Sub(leaf.NotBefore)/6, maxWarning) {
 		problems = append(problems, acme.ExpiryText(own, now)+": replace "+c.cert+" and its key")
 	}
-	list, uncovered := n.domainHosts().describe(slices.Insert(list, 0, own))
+	list, uncovered := domainHostsOf(n).describe(slices.Insert(list, 0, own))
 	return list, append(problems, uncovered...)
 }
 

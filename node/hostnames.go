@@ -18,7 +18,7 @@ type domainHosts struct {
 	acme  bool // [tls] acme is set
 }
 
-func (n *Node) domainHosts() domainHosts {
+func domainHostsOf(n *Node) domainHosts {
 	return domainHosts{dir: n.engine.directory, certs: n.certs, acme: n.cfg.TLS.ACME}
 }
 

@@ -108,7 +108,7 @@ func TestDomainHostGetsACertificateWhenItMoves(t *testing.T) {
 	call(t, n, ops.DomainAdd, admin.Name{Name: "example.net"}) // starts the next lookups early
 	waitFor(t, "the name has a certificate", func() bool { return !status(customerHost).Expires.IsZero() })
 	expectOfferedHost(t, n, customerHost)
-	if got := n.domainHosts().offer("example.net"); got != "" {
+	if got := domainHostsOf(n).offer("example.net"); got != "" {
 		t.Errorf("another domain is offered %s", got)
 	}
 	smtp := []string{"220 ", "EHLO client.example", "250 ", "STARTTLS", "220 "}
@@ -135,7 +135,7 @@ func TestDomainHostWithoutACME(t *testing.T) {
 	n := withUsers(t, cfg)
 
 	addHostnameRoute(t, n, "imap.customer.example")
-	if got := n.domainHosts().offer("example.org"); got != "" {
+	if got := domainHostsOf(n).offer("example.org"); got != "" {
 		t.Errorf("%s is offered without a certificate", got)
 	}
 	addHostnameRoute(t, n, customerHost)

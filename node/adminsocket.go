@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
+	"github.com/covey-mail/covey/node/internal/pickup"
 )
 
 func (n *Node) startAdmin(context.Context) error {
@@ -24,6 +25,10 @@ func (n *Node) startAdmin(context.Context) error {
 	}
 	recorder := n.startStats()
 	firstSetup := n.newFirstSetup()
+	hostMail := pickup.New(pickup.Config{
+		Dir: n.cfg.Node.Drop, Hostname: n.cfg.Node.Hostname, MaxBytes: int64(n.cfg.Limits.MessageSize),
+		Directory: e.directory, Delivery: n.delivery, Ready: n.readyErr, Logger: n.cfg.Logger.With("component", "pickup"),
+	})
 	n.control = control.New(control.Config{
 		RecheckSessions: n.servers.recheck,
 
@@ -32,7 +37,7 @@ func (n *Node) startAdmin(context.Context) error {
 		Warnings: func() []admin.Finding {
 			return slices.Concat(n.scannerWarnings(), n.blocklistWarnings(), firstSetup.Warnings())
 		},
-		Junk: n.engine.junk, Delivery: n.delivery,
+		Junk: n.engine.junk, Delivery: n.delivery, Pickup: hostMail,
 		Folder: n.dataDir, Links: n.links, Member: n.member, Host: e.host, Replicas: e.replicas, Log: e.log, Directory: e.directory, Table: n.table,
 		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.mailLog, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
 		ReleaseStalled: n.outbound.ReleaseStalled, Spam: e.spam,
@@ -45,6 +50,8 @@ func (n *Node) startAdmin(context.Context) error {
 	n.serveRejoin()
 	n.metrics.MustRegister(n.control.Collectors()...)
 	n.registerAvailability()
+	n.metrics.MustRegister(hostMail.Collector())
+	n.background.Go(func() { hostMail.Run(n.work) })
 	n.background.Go(func() { n.control.Run(n.work) })
 	n.background.Go(func() { n.control.RunRebalances(n.work) })
 	n.background.Go(func() { n.control.RunCompactions(n.work) })

@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/dnsd"
 	"github.com/covey-mail/covey/internal/admin/settings"
+	"github.com/covey-mail/covey/internal/drop"
 	"github.com/covey-mail/covey/internal/hostport"
 )
 
@@ -81,6 +82,10 @@ type NodeConfig struct {
 	// How long a stopping node keeps serving while /readyz reports it as not ready, so that load
 	// balancers can send clients elsewhere.
 	Drain Duration `toml:"drain"`
+
+	// Directory in which covey sendmail leaves messages. It is not used until covey hostmail enable
+	// is run. If empty, this node picks up no mail.
+	Drop string `toml:"drop"`
 }
 
 // ListenConfig is the [listen] table. Each service has a list of addresses, written host:port or
@@ -242,7 +247,7 @@ func DefaultConfig(data string, offset int) Config {
 		return []string{host + ":" + strconv.Itoa(port+offset)}
 	}
 	return Config{
-		Node: NodeConfig{Data: data},
+		Node: NodeConfig{Data: data, Drop: drop.DefaultDir},
 		Listen: ListenConfig{
 			SMTP: on("", 25), Submission: on("", 587), Submissions: on("", 465),
 			IMAP: on("", 143), IMAPS: on("", 993), POP3: on("", 110), POP3S: on("", 995),

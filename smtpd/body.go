@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/crlf"
 )
 
 // Errors in message data. An error caused by the content wraps the SMTP reply to send.
@@ -46,7 +47,7 @@ type body struct {
 	limit      int64 // maximum message size
 	drainLimit int64 // maximum bytes to read while looking for the end
 
-	newlines *newlineConverter // nil if bare CR and LF are rejected
+	newlines *crlf.Converter // nil if bare CR and LF are rejected
 
 	received int64  // bytes seen, after dot-unstuffing
 	size     int64  // the same, after newlines
@@ -59,7 +60,7 @@ type body struct {
 // convertNewlines makes b convert bare CR and LF instead of rejecting them. The conversion follows the
 // framing, so it cannot create an end of data. It must be called before Read.
 func (b *body) convertNewlines() {
-	b.newlines = new(newlineConverter)
+	b.newlines = new(crlf.Converter)
 	b.frame.allowBare()
 }
 
@@ -93,7 +94,7 @@ func (b *body) fetch() {
 	p, err := b.frame.next()
 	b.received += int64(len(p))
 	if b.newlines != nil {
-		p = b.newlines.convert(p)
+		p = b.newlines.Convert(p)
 	}
 	b.rest = p
 	b.size += int64(len(p))

@@ -26,10 +26,10 @@ Manage accounts
 Control mail flow
   queue, sending          Manage queued mail, and the sending limits of accounts
   spam, junk              Train the spam filter; allow or block senders
-  sendmail, deliver       Send a message, or deliver one for an MTA
+  sendmail, hostmail      Send mail from cron and scripts; turn that on or off
 Manage stored mail
   backup, restore         Make backups, and restore from them
-  import, export          Copy mail from other servers or files, or to files
+  import, export, deliver Copy mail in or out; deliver a message for an MTA
   undelete, deleted       Recover deleted mail, or list and purge it
   check, compact          Verify stored data; free disk space
 Monitor and troubleshoot

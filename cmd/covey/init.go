@@ -21,6 +21,7 @@ type initCmd struct {
 	Hostname domainName `help:"Public host name of this node, such as mail.example.org." placeholder:"NAME"`
 	Domain   domainName `help:"Domain to receive mail for (default: the domain of --account)." placeholder:"NAME"`
 	Account  string     `help:"First account, such as alice@example.org. It also receives mail for postmaster, and becomes an operator if the cluster has no admin yet. The command prompts for the password, or reads it from standard input." placeholder:"ADDRESS"`
+	Hostmail string     `help:"Let cron and other programs on the host send mail as this new account, such as host@example.org." placeholder:"ADDRESS"`
 
 	ACME      *bool  `name:"acme" negatable:"" help:"Obtain certificates automatically, from Let's Encrypt by default, and agree to the CA's terms of service. This also turns on port 80."`
 	ACMEEmail string `name:"acme-email" help:"Contact address to give to the CA." placeholder:"ADDRESS"`
@@ -45,6 +46,7 @@ type initResult struct {
 	Hostname  string            `json:"hostname"`
 	Domain    string            `json:"domain,omitempty"`
 	Account   string            `json:"account,omitempty"`
+	Hostmail  string            `json:"hostmail,omitempty"` // the account for covey sendmail
 	Webmail   string            `json:"webmail,omitempty"`  // the URL
 	Console   string            `json:"console,omitempty"`  // the URL
 	Operator  bool              `json:"operator,omitempty"` // the account was given the operator role
@@ -57,6 +59,9 @@ type initResult struct {
 
 // Validate is called by kong to check the command line.
 func (c *initCmd) Validate() error {
+	if len(c.Join) > 0 && c.Hostmail != "" {
+		return errors.New("--join cannot be used with --hostmail: covey hostmail enable applies to all nodes")
+	}
 	if len(c.Join) > 0 && (c.Domain != "" || c.Account != "") {
 		return errors.New("--join cannot be used with --domain or --account: the cluster already has its domains and accounts")
 	}
@@ -201,6 +206,11 @@ func (c *initCmd) complete(ctx context.Context, io stdio, cfg node.Config) (err 
 	// A node that joins should have the same lists as the others, and one that exists was asked before.
 	if io.interactive() && len(c.Join) == 0 && len(cfg.Inbound.Blocklists) == 0 && !hasNode(cfg.Node.Data) {
 		if c.blocklists, err = askBlocklists(q); err != nil {
+			return err
+		}
+	}
+	if len(c.Join) == 0 {
+		if err := c.completeHostmail(q, cfg.Node.Data); err != nil {
 			return err
 		}
 	}
@@ -371,6 +381,9 @@ func (r initResult) print(io stdio, std installPaths) {
 	if r.Account != "" {
 		fmt.Fprintf(io.out, "Account:       %s\n", r.Account)
 	}
+	if r.Hostmail != "" {
+		fmt.Fprintf(io.out, "Host mail:     %s\n", r.Hostmail)
+	}
 	if r.Webmail != "" {
 		fmt.Fprintf(io.out, "Webmail:       %s\n", r.Webmail)
 	}
@@ -403,6 +416,9 @@ func (r initResult) print(io stdio, std installPaths) {
 	}
 	if r.Account != "" {
 		steps = append(steps, "Schedule backups:\n       covey backup set --to DIRECTORY --key-file FILE"+flag)
+	}
+	if r.Account != "" && r.Hostmail == "" {
+		steps = append(steps, "If cron or PHP on this host should send mail with sendmail:\n       covey hostmail enable host@"+r.Domain+flag)
 	}
 	if r.Account == "" { // the node joins a cluster
 		steps = append(steps, "Unless the cluster has one, publish a name that resolves to all nodes, so that mail\n     clients keep working when a node is down:\n       covey cluster set --client-hostname NAME"+flag)

@@ -23,6 +23,7 @@ func (c *initCmd) populate(ctx context.Context, io stdio, cfg node.Config, passw
 		}
 		cfg.Listen, cfg.TLS, cfg.Node.Drain, cfg.Version = node.ListenConfig{}, node.TLSConfig{}, 0, programVersion()
 		cfg.HostTimeZone = hostTimeZone
+		cfg.Node.Drop = "" // the directory must belong to the user who runs the real node
 		n, startErr := node.Start(ctx, cfg)
 		if !errors.Is(startErr, node.ErrLocked) && hasNode(r.Data) {
 			record := startRecord{Data: r.Data, Command: r.Start, Config: r.Config, Prepared: true}
@@ -39,6 +40,12 @@ func (c *initCmd) populate(ctx context.Context, io stdio, cfg node.Config, passw
 	defer client.Close()
 	if err := c.createAccount(ctx, io, client, password); err != nil {
 		return err
+	}
+	if c.Hostmail != "" {
+		if _, err := ops.HostMailEnable.Call(ctx, client, admin.Name{Name: c.Hostmail}); err != nil {
+			return err
+		}
+		r.Hostmail = c.Hostmail
 	}
 	if r.Operator, err = ensureOperator(ctx, client, c.Account); err != nil {
 		r.Notes = append(r.Notes, fmt.Sprintf("%s cannot log in to the console yet (%v): run covey role set %[1]s operator", c.Account, err))

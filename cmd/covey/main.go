@@ -60,6 +60,7 @@ type commands struct {
 	Compact compactCmd `cmd:"" help:"Free the disk space of purged mail and compress the log now, on every node. Exit with status 1 if anything was skipped."`
 
 	Sendmail sendmailCmd `cmd:"" help:"Send a message from standard input, like sendmail. It works while the node is down."`
+	Hostmail hostmailCmd `cmd:"" help:"Turn covey sendmail on or off."`
 
 	Junk junkCmd `cmd:"" help:"Manage allow and block lists, and each account's spam filing."`
 

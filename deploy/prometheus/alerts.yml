@@ -173,6 +173,13 @@ groups:
         annotations:
           summary: 'Outbound mail for {{ $value }} recipients is held'
           description: 'A restore, a rejoin, an account hold or an operator has held it. Review covey queue list, then release or remove it.'
+      - alert: CoveyHostMailBacklog
+        expr: covey_hostmail_waiting > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Mail from programs on {{ $labels.instance }} is not being sent'
+          description: 'It waits in the drop directory, which is not replicated. covey status gives the reason.'
       - alert: CoveyJournalBacklog
         expr: max by (job) (covey_journal_oldest_seconds) > 900
         for: 5m

@@ -106,5 +106,6 @@ var (
 
 	QuotaWarnings = Feature{level: LevelOffice, name: "quota warnings and the list of nearly full accounts"}
 
-	Routes = Feature{level: LevelRoutes, name: "routes"}
+	Routes   = Feature{level: LevelRoutes, name: "routes"}
+	HostMail = Feature{level: LevelRoutes, name: "host mail"}
 )

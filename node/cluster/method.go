@@ -47,6 +47,7 @@ const (
 	MethodProbe                                            // empty → the node's part in /readyz?replicas, as JSON; see node/internal/probe
 	MethodHealth                                           // empty → the node's admin.Health, as JSON
 	MethodFullest                                          // like MethodNearlyFull, for a few accounts
+	MethodHostMail                                         // empty → the warnings about the drop directory, as JSON
 	MethodFetch           = peer.FirstBulk                 // a chunk of a snapshot
 	MethodPart            = peer.FirstBulk + 1             // partRequest → one storage chunk of a message
 	MethodQuota           = peer.FirstBulk + 2             // accounts over quota; see quota.Board.Serve

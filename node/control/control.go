@@ -42,6 +42,7 @@ import (
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/compaction"
 	"github.com/covey-mail/covey/node/internal/lifecycle"
+	"github.com/covey-mail/covey/node/internal/pickup"
 	"github.com/covey-mail/covey/node/keys"
 	"github.com/covey-mail/covey/node/maillog"
 	"github.com/covey-mail/covey/node/route"
@@ -109,6 +110,7 @@ type Config struct {
 	Sources   func(context.Context) []netip.Addr // source addresses of outbound mail
 	Resolver  func() (*mx.Resolver, error)       // returns a resolver with an empty cache
 	Smarthost string                             // may be empty
+	Pickup    *pickup.Service                    // may be nil
 
 	OutboundRecipients int // this node's hourly limit per account
 

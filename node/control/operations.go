@@ -17,6 +17,7 @@ func (s *Server) table() []row {
 		compactionOperations(s.compaction),
 		domainOperations(s.domains),
 		holdOperations(s.holds),
+		hostMailOperations(s.hostMail),
 		lifecycleOperations(s.lifecycle),
 		loginOperations(s.logins),
 		moveOperations(s.moves),

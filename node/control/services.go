@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/dnscheck"
 	"github.com/covey-mail/covey/node/internal/domains"
 	"github.com/covey-mail/covey/node/internal/holds"
+	"github.com/covey-mail/covey/node/internal/hostmail"
 	"github.com/covey-mail/covey/node/internal/importjob"
 	"github.com/covey-mail/covey/node/internal/invite"
 	"github.com/covey-mail/covey/node/internal/leavers"
@@ -56,6 +57,7 @@ type services struct {
 	invite     *invite.Service
 	mailCopies *mailcopy.Service
 	leavers    *leavers.Service
+	hostMail   *hostmail.Service
 
 	spam    *spamadmin.Service
 	queues  *queues.Service
@@ -198,6 +200,7 @@ func (s *Server) addAccountServices(cfg Config) {
 		CatchUp:     s.catchUp,
 	})
 	s.imports = importjob.New(cfg.Folder.ID, s.peers)
+	s.hostMail = hostmail.New(hostmail.Config{Directory: cfg.Directory, Pickup: cfg.Pickup, Users: s.users, Peers: s.peers})
 	s.invite = invite.New(invite.Config{
 		Directory: cfg.Directory,
 		Delivery:  cfg.Delivery,
@@ -366,6 +369,7 @@ func (s *Server) addClusterServices(cfg Config) {
 			s.spam.AddStatus,
 			s.moves.AddStatus,
 			s.holds.AddStatus,
+			s.hostMail.AddStatus,
 			s.users.AddStatus,
 			s.users.AddQuotaStatus,
 			s.leavers.AddStatus,

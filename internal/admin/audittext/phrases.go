@@ -24,6 +24,8 @@ func accountPhrases() []phrase {
 		{"domain.require", "make two-factor authentication optional in {target}"},
 		{"key.import", "import a DKIM key for {target}"},
 		{"key.rotate", "create a new DKIM key for {target}"},
+		{"hostmail.enable", "enable host mail as {target}"},
+		{"hostmail.disable", "disable host mail"},
 		{"key.remove", "remove the DKIM key {selector} of {target}"},
 
 		{"user.add", "create the account {target}"},

@@ -155,3 +155,9 @@ const (
 	BackupKeys     Op[admin.Empty, admin.BackupSecrets]                 = admin.BackupKeys
 	BackupReport   Op[admin.BackupOutcome, admin.Done]                  = admin.BackupReport
 )
+
+// Host mail.
+const (
+	HostMailEnable  Op[admin.Name, admin.HostMail] = admin.HostMailEnable
+	HostMailDisable Op[admin.Empty, admin.Done]    = admin.HostMailDisable
+)

@@ -1,22 +1,23 @@
-package smtpd
+// Package crlf corrects the line ends of submitted messages.
+package crlf
 
 import "bytes"
 
-// A newlineConverter turns bare CR and LF into CRLF. Its input must end with LF, as that of both
-// framings does. The zero value is at the start of a message.
+// A Converter turns bare CR and LF into CRLF. Its input must end with LF.
+// The zero value is at the start of a message.
 //
 // A program that writes CRLF to a text stream sends CR CR LF. As two line endings, that would end the
 // header after its first field. It is therefore one in the header, and in the body if the header had one.
-type newlineConverter struct {
-	out     []byte // reused; about twice the connection's buffer at most
+type Converter struct {
+	out     []byte // reused; about twice the longest input at most
 	crs     int    // CRs that are held back until the next byte shows what they are; at most 2
 	inLine  bool   // the current line is not empty
 	inBody  bool
 	doubled bool // the header had CR CR LF
 }
 
-// convert returns the next part of the message, which may be empty and is valid until the next call.
-func (c *newlineConverter) convert(p []byte) []byte {
+// Convert returns the next part of the message, which may be empty and is valid until the next call.
+func (c *Converter) Convert(p []byte) []byte {
 	c.out = c.out[:0]
 	for line := range bytes.Lines(p) {
 		text, hasLF := bytes.CutSuffix(line, []byte("\n"))
@@ -36,7 +37,7 @@ func (c *newlineConverter) convert(p []byte) []byte {
 	return c.out
 }
 
-func (c *newlineConverter) addText(text []byte) {
+func (c *Converter) addText(text []byte) {
 	if len(text) > 0 {
 		c.releaseCRs(0)
 		c.out = append(c.out, text...)
@@ -44,7 +45,7 @@ func (c *newlineConverter) addText(text []byte) {
 	}
 }
 
-func (c *newlineConverter) addLF() {
+func (c *Converter) addLF() {
 	if c.crs == 2 && !c.inBody {
 		c.doubled = true
 	}
@@ -56,13 +57,13 @@ func (c *newlineConverter) addLF() {
 }
 
 // releaseCRs ends a line for each CR that is held back, except for the last keep.
-func (c *newlineConverter) releaseCRs(keep int) {
+func (c *Converter) releaseCRs(keep int) {
 	for ; c.crs > keep; c.crs-- {
 		c.endLine()
 	}
 }
 
-func (c *newlineConverter) endLine() {
+func (c *Converter) endLine() {
 	c.out = append(c.out, "\r\n"...)
 	c.inBody = c.inBody || !c.inLine
 	c.inLine = false

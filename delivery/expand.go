@@ -93,7 +93,7 @@ func (s *Service) newRecipient(ctx context.Context, to covey.Address, x director
 	if len(r.restricted) > 0 {
 		r.directory = s.cfg.Forward.Directory
 	}
-	r.shared = len(x.Accounts) > 1 || len(x.Accounts) == 1 && r.aliasForwards()
+	r.shared = len(x.Accounts) > 1 || len(x.Accounts) == 1 && (r.aliasForwards() || s.cfg.Forward.onOldServer(x.Accounts[0]))
 	if len(r.Targets) > 0 {
 		return r, nil
 	}
@@ -191,7 +191,7 @@ func (c *recipientChecker) checkMembers(ctx context.Context, r *Recipient) error
 				r.full[t.ID] = last
 			}
 		}
-		usable = usable || last == nil || len(r.forwards) > 0
+		usable = usable || last == nil || len(r.forwards) > 0 || c.s.cfg.Forward.onOldServer(t)
 	}
 	if usable {
 		return nil

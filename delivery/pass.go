@@ -160,7 +160,10 @@ func (p *pass) recipients(entry *storage.Queued, rest []storage.Rest) (rcpts []s
 		if err != nil {
 			return nil, nil, err
 		}
-		if err := p.q.cfg.Delivery.cfg.CheckMigrating(r.Account); err != nil && (len(rest) == 1 || entry.Redirected || !p.q.cfg.Delivery.forwards()) {
+		if err := p.q.cfg.Delivery.cfg.CheckMigrating(r.Account); err != nil && (entry.Redirected || !p.q.cfg.Delivery.forwards()) {
+			return nil, nil, err
+		}
+		if err := p.q.cfg.Delivery.checks.checkMigratingAlone(p.lead.ctx, r.Account); err != nil && len(rest) == 1 {
 			return nil, nil, err
 		}
 		if removed {

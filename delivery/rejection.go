@@ -158,5 +158,8 @@ func (s *Service) noticeRecipient(ctx context.Context, r Rejection) (Recipient, 
 	if len(x.Accounts) > 0 {
 		accounts = x.Accounts
 	}
+	if s.cfg.Forward.onOldServer(accounts[0]) {
+		return Recipient{Address: accounts[0].Address, Targets: accounts, route: route{shared: true}}, err
+	}
 	return Recipient{Address: accounts[0].Address, Targets: accounts}, errors.Join(err, s.checks.checkMigrating(accounts))
 }

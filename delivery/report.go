@@ -148,10 +148,11 @@ func spamField(m *storage.OutgoingMessage) []byte {
 
 // reportTo delivers a notification to accounts, even if they are over quota.
 func (s *Service) reportTo(ctx context.Context, shard covey.ShardID, accounts []directory.Account, text io.Reader, about storage.Report) error {
+	cmd := storage.Deliver{Reports: []storage.Report{about}}
+	accounts = s.cfg.Forward.queueForOldServer(&cmd, accounts)
 	if err := s.checks.checkMigrating(accounts); err != nil {
 		return err
 	}
-	cmd := storage.Deliver{Reports: []storage.Report{about}}
 	for _, t := range accounts {
 		if t.Shard == shard {
 			cmd.Recipients = append(cmd.Recipients, storage.Recipient{Account: t.ID, Mailbox: storage.Inbox, Prefix: prefix("", t.Address.String())})

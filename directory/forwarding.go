@@ -225,6 +225,9 @@ func (f Forwarding) Fits() bool {
 // forwarding returns the forwarding that is in effect for an account, with the current addresses of
 // its targets that are not gone. For most accounts it needs only one map lookup.
 func (s *State) forwarding(a Account) (Forwarding, error) {
+	if a.OnOldServer { // that server still forwards its mail
+		return Forwarding{}, nil
+	}
 	s.viewMu.Lock()
 	_, possible := s.forwarders[a.ID]
 	forbidden := possible && s.texts[noUserForwardingText] != ""

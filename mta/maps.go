@@ -138,6 +138,9 @@ func expandsHere(x directory.Expansion) bool {
 // bounce. One member of an alias does not hold up the others.
 func checkMigrating(list []directory.Account) (err error) {
 	for _, a := range list {
+		if a.OnOldServer {
+			return nil
+		}
 		if err = a.CheckMigrating(); err == nil {
 			break
 		}

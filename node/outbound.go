@@ -71,6 +71,9 @@ func (n *Node) newOutbound() error {
 		SendHold: e.directory.SendHold, Results: n.sendLimits.NoteResults,
 		Signer: n.keys.Signer, AwaitKey: n.awaitKey, Local: e.directory.Local, Deliver: n.delivery.DeliverHere,
 		Archiver: delivery.Archiver{Service: n.delivery},
+		Routes: &outbound.RouteConfig{
+			Table: e.directory.Routes, Account: e.directory.ByID, AliasOf: e.directory.AliasOf, Password: n.keys.OpenRoutePassword, HostsFile: lookupHostsFile,
+		},
 		Ask: func(ctx context.Context, node covey.NodeID, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, cluster.MethodOutgoing, request)
 		},

@@ -36,6 +36,7 @@ func (s *sender) classify(j job, to storage.OutgoingRecipient, got client.Result
 		s.cfg.Metrics.Uncertain.Inc()
 	case errors.Is(got.Err, errNoLeaderContact), got.Reply.Code == 0 && s.sending.Err() != nil:
 		return s.result(j, to, storage.NotBegun, text) // the server certainly does not have the message
+	case j.Route != "" && s.relayRejectsUs(got.Reply), j.Route.isSplit() && !mayBounce(&j.Message, to):
 	case s.isPermanent(got):
 		return s.result(j, to, storage.Refused, text)
 	}
@@ -94,7 +95,11 @@ func (s *sender) isPermanent(got client.Result) bool {
 // smarthostRejectsUs reports whether a smarthost rejects this cluster rather than the message. An
 // "as-it-says" rule in the reply table turns this detection off for matching replies.
 func (s *sender) smarthostRejectsUs(r client.Reply) bool {
-	if s.cfg.Smarthost == nil || !rejectsClient(r) {
+	return s.cfg.Smarthost != nil && s.relayRejectsUs(r)
+}
+
+func (s *sender) relayRejectsUs(r client.Reply) bool {
+	if !rejectsClient(r) {
 		return false
 	}
 	meaning, listed := s.cfg.Replies.Lookup(r)
@@ -184,6 +189,9 @@ func (s *sender) result(j job, to storage.OutgoingRecipient, end storage.Attempt
 	args := []any{"delivery", m.ID.String(), "from", m.Sender, "to", to.Address, "try", to.Tries, "reply", reply, "outcome", outcomeLabel(r.End)}
 	if j.security != "" {
 		args = append(args, "security", j.security)
+	}
+	if j.Route != "" {
+		args = append(args, "route", j.Route.name())
 	}
 	if to.Forwarded() {
 		args = append(args, "via", to.Forward.Via)

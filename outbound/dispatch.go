@@ -60,6 +60,7 @@ type leaderTerm struct {
 	unresponsive  map[covey.NodeID]time.Time // unresponsive nodes, and until when they are skipped
 	paused        map[string]time.Time       // paused domains, and until when
 	offered       offers
+	rerouting     rerouting
 	refill        *time.Timer // starts a pass when a short pause ends; nil until needed
 
 	reopen atomic.Bool // the next pass must clear t.paused and t.offered
@@ -92,6 +93,8 @@ func (d *dispatcher) lead(id covey.ShardID, term uint64) {
 			lastContact: make(map[covey.NodeID]time.Time), unresponsive: make(map[covey.NodeID]time.Time),
 		}
 		t.ctx, t.cancel = context.WithCancel(context.Background())
+		routes := d.cfg.routes()
+		t.rerouting = rerouting{from: routes, to: routes}
 		d.led[id] = t
 	}
 }
@@ -210,7 +213,10 @@ func (d *dispatcher) pass(t *leaderTerm) error {
 	if err := d.correctSkew(t, shard); err != nil {
 		return err
 	}
-	more := false
+	more, err := d.reroute(t, shard)
+	if err != nil {
+		return err
+	}
 	for after := ""; t.ctx.Err() == nil; {
 		if err := d.settle(t, shard); err != nil {
 			return err
@@ -286,6 +292,7 @@ func (d *dispatcher) scheduleRefill(t *leaderTerm) {
 // A dueMail holds a domain's due messages, or the first batch of them.
 type dueMail struct {
 	domain     string
+	route      routeKey
 	recipients int
 	messages   []storage.OutgoingMessage
 	offer      bool // the sending node claims the messages itself
@@ -308,7 +315,7 @@ func (d *dispatcher) open(t *leaderTerm) (storage.Reader, error) {
 
 // dispatch hands due mail to the sending nodes, and reports whether they accepted any of it.
 func (d *dispatcher) dispatch(t *leaderTerm, due []dueMail) (dispatched bool, err error) {
-	for node, batches := range d.service.chooseSenders(t, due) {
+	for node, batches := range d.service.chooseSenders(t, d.cfg.byRoute(due)) {
 		var batch []storage.OutgoingMessage
 		for i, mail := range batches {
 			batch = append(batch, mail.messages...)

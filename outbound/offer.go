@@ -89,7 +89,7 @@ func (d *dispatcher) offer(t *leaderTerm, node covey.NodeID, due []storage.Outgo
 		for k := range m.Recipients {
 			m.Recipients[k].Tries++ // count the attempt that the claim will open
 		}
-		jobs[i] = job{Shard: t.shard, Begun: now, Message: m}
+		jobs[i] = job{Shard: t.shard, Begun: now, Message: m, Route: d.cfg.routeOf(d.cfg.routes(), &m, &m.Recipients[0])}
 	}
 	if _, err := d.service.call(t.ctx, node, request{Offers: jobs}); err != nil {
 		t.markUnresponsive(d.cfg.Now(), now, node)

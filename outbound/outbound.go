@@ -93,6 +93,9 @@ type Config struct {
 	// Archiver may be nil if no journal entries are queued.
 	Archiver Archiver
 
+	// Routes may be nil if there are no routes.
+	Routes *RouteConfig
+
 	// Signer returns the DKIM key with the given name. If Signer or its result is nil, the message
 	// is sent unsigned.
 	Signer func(key string) (*sign.Signer, error)

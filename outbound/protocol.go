@@ -19,6 +19,7 @@ type job struct {
 	Shard   covey.ShardID           `json:"shard"`
 	Begun   time.Time               `json:"begun"` // on the clock of the shard's leader
 	Message storage.OutgoingMessage `json:"message"`
+	Route   routeKey                `json:"route,omitempty"`
 
 	received  time.Time // arrival time on the local clock
 	unclaimed bool      // only offered: no attempt is open, and Begun is the time of the offer
@@ -51,7 +52,7 @@ type request struct {
 	Open    []openAttempt `json:"open,omitempty"`   // which of these attempts are not in flight?
 }
 
-// A demand is the number of due recipients in a domain.
+// A demand is the number of due recipients in a domain, or for the route with that key.
 type demand struct {
 	Domain     string `json:"domain"`
 	Recipients int    `json:"recipients"`
@@ -204,7 +205,7 @@ func (t *leaderTerm) markUnresponsive(now, start time.Time, node covey.NodeID) {
 func (s *Service) queryCapacity(ctx context.Context, node covey.NodeID, batches []dueMail) (response, error) {
 	var req request
 	for _, mail := range batches {
-		req.Demands = append(req.Demands, demand{mail.domain, mail.recipients, mail.messages[0].Recipients[0].Tries > 0})
+		req.Demands = append(req.Demands, demand{cmp.Or(string(mail.route), mail.domain), mail.recipients, mail.messages[0].Recipients[0].Tries > 0})
 	}
 	resp, err := s.call(ctx, node, req)
 	if err == nil && len(resp.Allowances) != len(batches) {

@@ -39,6 +39,8 @@ type sender struct {
 	limiter  connLimiter
 	work     sync.WaitGroup
 
+	routeFailures routeFailures // its lock comes after mu
+
 	stopping context.Context    // when done, no new work starts
 	sending  context.Context    // when done, transactions are aborted
 	abort    context.CancelFunc // cancels sending
@@ -114,12 +116,13 @@ func (s *sender) allowances(demands []demand) ([]allowance, error) {
 	free, workers := maxJobs-s.jobs, maxWorkers-s.workers
 	granted := make([]allowance, len(demands))
 	for i, d := range demands {
-		if !sends && !s.cfg.Local(d.Domain) {
+		if !sends && !s.cfg.Local(d.Domain) && !routeKey(d.Domain).isSplit() {
 			return nil, covey.Errorf(covey.Unavailable, "node %s does not send outbound mail", s.cfg.Node)
 		}
 		key := s.siteKey(d.Domain)
 		st := s.findLocked(key)
-		if pause := st.pausedUntil.Sub(now); pause > 0 && (st.open == 0 || !st.pauseCause.untried) {
+		defersMail := s.cfg.sharesQueue(key) && !st.pauseCause.untried
+		if pause := st.pausedUntil.Sub(now); pause > 0 && !defersMail && (st.open == 0 || !st.pauseCause.untried) {
 			granted[i].Pause = pause
 			continue
 		}
@@ -278,6 +281,7 @@ func (s *sender) finish(j job, results []storage.AttemptResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range results {
+		s.routeFailures.note(j.Route, r, j.received.Add(r.Until.Sub(j.Begun)))
 		p := recipientID{r.Message, r.Recipients[0]}
 		s.recorder.add(attemptID{j.Shard, s.inFlight[j.Shard][p].Unix()}, r, func() {
 			s.mu.Lock()

@@ -43,8 +43,15 @@ func (w *worker) servers(ctx context.Context, only family) ([]client.Server, err
 // resolve returns the site's servers, one entry per IP address.
 func (w *worker) resolve(ctx context.Context) ([]client.Server, error) {
 	cfg := w.s.cfg
+	if isRouteKey(w.site.key) {
+		to, err := cfg.nextHop(routeKey(w.site.key))
+		if err != nil {
+			return nil, err
+		}
+		return w.s.smarthost(ctx, to)
+	}
 	if cfg.Smarthost != nil {
-		return w.s.smarthost(ctx)
+		return w.s.smarthost(ctx, *cfg.Smarthost)
 	}
 	hosts, err := w.s.mailHosts(ctx, w.site.key)
 	if err != nil {
@@ -103,9 +110,8 @@ func limitPerFamily(addrs []netip.Addr) (list []netip.Addr) {
 	return list
 }
 
-// smarthost resolves the smarthost and returns one entry per IP address.
-func (s *sender) smarthost(ctx context.Context) (list []client.Server, err error) {
-	to := *s.cfg.Smarthost
+// smarthost resolves the smarthost or a route's next hop, and returns one entry per IP address.
+func (s *sender) smarthost(ctx context.Context, to client.Server) (list []client.Server, err error) {
 	if to.Addr.Addr().IsValid() {
 		return []client.Server{to}, nil
 	}

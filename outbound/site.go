@@ -1,6 +1,8 @@
 package outbound
 
 import (
+	"cmp"
+	"slices"
 	"time"
 )
 
@@ -16,7 +18,7 @@ const (
 	retryOneIn = 5
 )
 
-// A site is the set of servers for a domain. With a smarthost, all remote domains share one site.
+// A site is the set of servers for a domain or a route. With a smarthost, all remote domains share one site.
 // sender.mu guards all fields.
 type site struct {
 	key            string
@@ -65,7 +67,7 @@ func (st *site) nextLocked() (j job) {
 }
 
 func (s *sender) siteKey(domain string) string {
-	if s.cfg.Smarthost != nil && !s.cfg.Local(domain) {
+	if s.cfg.Smarthost != nil && !s.cfg.Local(domain) && !isRouteKey(domain) {
 		return s.cfg.Smarthost.Name
 	}
 	return domain
@@ -84,7 +86,7 @@ func (s *sender) findLocked(key string) *site {
 
 // assignLocked passes a job to an idle worker of its site, or queues it there.
 func (s *sender) assignLocked(j job) {
-	st := s.findLocked(s.siteKey(j.Message.Recipients[0].Domain))
+	st := s.findLocked(s.siteKey(cmp.Or(string(j.Route), j.Message.Recipients[0].Domain)))
 	if n := len(st.idle); n > 0 {
 		st.idle[n-1] <- j // buffered
 		st.idle = st.idle[:n-1]
@@ -180,13 +182,13 @@ func (s *sender) connectFailed(st *site, cause failure) failure {
 	return cause
 }
 
-// reopen unpauses the sites of the given domains. It is rate limited because a manual retry calls
-// it once per message, and a site that is still down must not be dialed for each message.
+// reopen unpauses the sites of the given domains and of failing routes. It is rate limited because a manual
+// retry calls it once per message, and a site that is still down must not be dialed for each message.
 func (s *sender) reopen(domains []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
-	for _, domain := range domains {
+	for _, domain := range slices.Concat(domains, s.routeFailures.keys()) {
 		if st := s.findLocked(s.siteKey(domain)); now.Sub(st.reopened) >= minReopenInterval {
 			st.failures, st.pausedUntil, st.reopened = min(st.failures, 1), time.Time{}, now
 		}

@@ -93,6 +93,12 @@ func (w *worker) send(j job) []storage.AttemptResult {
 		}
 		return results
 	}
+	if !s.cfg.stillRouted(&j) {
+		return s.failAll(j, to, routeChanged)
+	}
+	if j.Route.isSplit() {
+		return w.sendToOldServer(j)
+	}
 	if s.cfg.Local(w.site.key) {
 		return s.deliver(s.sending, j)
 	}
@@ -142,10 +148,16 @@ func (w *worker) sendRemote(j job, to []storage.OutgoingRecipient) []storage.Att
 	defer held.Release()
 	var data *signedMessage
 	var err error
-	if f := to[0].Forward; f.Via == "" {
+	switch f := to[0].Forward; {
+	case j.Route.isSplit():
+		data, err = s.openSplit(s.stopping, &j, to[0], held)
+	case f.Via == "":
 		data, err = s.open(s.stopping, &j, held)
-	} else {
+	default:
 		data, err = s.openForward(s.stopping, &j, f, held)
+	}
+	if errors.Is(err, errSplitLoop) {
+		return s.failAll(j, to, failure{text: err.Error()})
 	}
 	if errors.Is(err, errOwnReport) {
 		return []storage.AttemptResult{s.result(j, to[0], storage.Accepted, err.Error())}
@@ -266,6 +278,8 @@ func (w *worker) connect() *failure {
 	switch dnsErr := (*mx.Error)(nil); {
 	case s.stopping.Err() != nil:
 		return &nodeStopping
+	case isRouteKey(w.site.key):
+		s.alert("route is not accepting our mail", routeKey(w.site.key).name(), err.Error())
 	case s.cfg.Smarthost != nil: // a smarthost failure is never the message's fault
 		s.alert("smarthost is not accepting our mail", s.cfg.Smarthost.Name, err.Error())
 	case errors.As(err, &dnsErr) && !dnsErr.Temporary():
@@ -302,6 +316,9 @@ func isReply(err error) bool {
 // requires TLS.
 func (w *worker) dial(ctx context.Context, to client.Server) error {
 	s, p := w.s, providerOf(to.Name)
+	if isRouteKey(w.site.key) { // customers who share a relay must not wait for each other
+		p.host = w.site.key
+	}
 	release, err := s.limiter.acquire(ctx, p)
 	if err != nil {
 		return err

@@ -120,6 +120,8 @@ type Server struct {
 	// It cannot be combined with Clear.
 	FromStart bool
 	Login     *Login // for a smarthost; nil: no authentication
+
+	Roots *x509.CertPool // used with Verified; nil: Config.Roots
 }
 
 // A Login holds the credentials for a smarthost. It requires Verified TLS or a loopback address.
@@ -152,7 +154,7 @@ func (s Server) validate() error {
 func (c Config) tlsConfig(to Server) *tls.Config {
 	t := &tls.Config{
 		ServerName: strings.TrimSuffix(to.Name, "."),
-		RootCAs:    c.Roots,
+		RootCAs:    cmp.Or(to.Roots, c.Roots),
 		MinVersion: tls.VersionTLS12,
 		CipherSuites: []uint16{
 			tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384,

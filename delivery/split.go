@@ -1,0 +1,54 @@
+package delivery
+
+import (
+	"context"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/routing"
+	"github.com/covey-mail/covey/storage"
+)
+
+// An account on the old server of a split domain is treated like a migrating member of a list: the message
+// is accepted, and its copy waits in the outbound queue. Package outbound sends it on from there.
+
+// onOldServer reports whether an account's mail follows a split route.
+func (c *ForwardConfig) onOldServer(a directory.Account) bool {
+	if c == nil || !a.OnOldServer {
+		return false
+	}
+	_, ok := c.Directory.Routes().ForDomain(routing.Split, a.Address.Domain)
+	return ok
+}
+
+// checkMigratingAlone is like Config.CheckMigrating, but accepts an account that follows a split route.
+func (c *recipientChecker) checkMigratingAlone(ctx context.Context, id covey.AccountID) error {
+	migrating := c.s.cfg.CheckMigrating(id)
+	if migrating == nil || !c.s.forwards() {
+		return migrating
+	}
+	if a, err := c.s.cfg.Forward.Directory.ByID(ctx, id); err == nil && c.s.cfg.Forward.onOldServer(a) {
+		return nil
+	}
+	return migrating
+}
+
+// queueForOldServer adds the accounts that follow a split route to the command for a report, and returns
+// the other accounts.
+func (c *ForwardConfig) queueForOldServer(cmd *storage.Deliver, accounts []directory.Account) (rest []directory.Account) {
+	for _, a := range accounts {
+		if !c.onOldServer(a) {
+			rest = append(rest, a)
+			continue
+		}
+		if cmd.Outgoing == nil {
+			cmd.Outgoing = new(storage.Outgoing)
+		}
+		address := a.Address.String()
+		domain, _ := queueDomain(a.Address.Domain) // a local domain is valid
+		cmd.Outgoing.Recipients = append(cmd.Outgoing.Recipients, storage.Addressee{
+			Address: address, Domain: domain, Notify: NotifyNever, Forward: storage.Forward{Via: address, Member: a.ID},
+		})
+	}
+	return rest
+}

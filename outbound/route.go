@@ -1,0 +1,170 @@
+package outbound
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/routing"
+	"github.com/covey-mail/covey/outbound/client"
+	"github.com/covey-mail/covey/storage"
+)
+
+// A RouteConfig supplies what is needed to follow routes. All fields are required.
+type RouteConfig struct {
+	Table     func() *routing.Table
+	Account   func(context.Context, covey.AccountID) (directory.Account, error)
+	AliasOf   func(domain string) string // "" unless it is a domain alias
+	Password  func(sealed string) (string, error)
+	HostsFile func(name string) netip.Addr // the zero Addr if the name is left to DNS
+}
+
+// A routeKey is the key of a route's site: the kind, the match and a hash of the hop, separated by
+// spaces. A corrected route thus inherits no connection or pause. The empty key means no route.
+type routeKey string
+
+func keyOf(r routing.Route) routeKey {
+	return routeKey(fmt.Sprintf("%s %.8x", r.Name(), sha256.Sum256(fmt.Append(nil, r.Hop))))
+}
+
+// isRouteKey distinguishes the key of a route's site from a domain.
+func isRouteKey(site string) bool { return strings.Contains(site, " ") }
+
+func (k routeKey) isSplit() bool { return strings.HasPrefix(string(k), string(routing.Split)+" ") }
+
+// name returns the name of the route.
+func (k routeKey) name() string { return string(k[:max(0, strings.LastIndexByte(string(k), ' '))]) }
+
+// in returns the route, unless it has been changed or removed.
+func (k routeKey) in(table *routing.Table) (routing.Route, bool) {
+	kind, match, _ := strings.Cut(k.name(), " ")
+	r, ok := table.Get(routing.Kind(kind), match)
+	return r, ok && keyOf(r) == k
+}
+
+var routeChanged = failure{text: "the route has changed", untried: true}
+
+func (c *Config) routes() *routing.Table {
+	if c.Routes == nil {
+		return nil
+	}
+	return c.Routes.Table()
+}
+
+// routeOf returns the route that a table has for a queued recipient.
+func (c *Config) routeOf(table *routing.Table, m *storage.OutgoingMessage, to *storage.OutgoingRecipient) routeKey {
+	var route routing.Route
+	var found bool
+	switch {
+	case len(table.All()) == 0:
+	case to.Forward.Member != 0:
+		if a, err := c.Routes.Account(context.Background(), to.Forward.Member); err == nil && a.OnOldServer {
+			route, found = table.ForDomain(routing.Split, a.Address.Domain)
+		}
+	case !staysLocal(*to) && !c.Local(to.Domain):
+		route, found = table.Outbound(c.senderDomain(m, to), to.Domain)
+	}
+	if !found {
+		return ""
+	}
+	return keyOf(route)
+}
+
+// senderDomain returns the domain of the account or alias that sends or forwards a message. It is empty
+// for bounces and journal reports.
+func (c *Config) senderDomain(m *storage.OutgoingMessage, to *storage.OutgoingRecipient) string {
+	id, address := m.Account, m.Sender
+	if to.Forwarded() {
+		id, address = to.Forward.Account, to.Forward.Via
+	}
+	if id != 0 {
+		if a, err := c.Routes.Account(context.Background(), id); err == nil {
+			return a.Address.Domain
+		}
+	}
+	domain := parseStoredAddress(address).Domain // of an alias, or of an account that has been removed
+	return cmp.Or(c.Routes.AliasOf(domain), domain)
+}
+
+// byRoute splits each domain's due mail by route.
+func (c *Config) byRoute(due []dueMail) (split []dueMail) {
+	table := c.routes()
+	if len(table.All()) == 0 {
+		return due
+	}
+	for _, mail := range due {
+		positions := make(map[routeKey]int)
+		for _, m := range mail.messages {
+			for _, to := range m.Recipients {
+				key := c.routeOf(table, &m, &to)
+				if _, seen := positions[key]; !seen {
+					positions[key] = len(split)
+					split = append(split, dueMail{domain: mail.domain, route: key})
+				}
+				split[positions[key]].add(m, to)
+			}
+		}
+	}
+	return split
+}
+
+func (d *dueMail) add(m storage.OutgoingMessage, to storage.OutgoingRecipient) {
+	if len(d.messages) == 0 || d.messages[len(d.messages)-1].Number != m.Number {
+		m.Recipients = nil
+		d.messages = append(d.messages, m)
+	}
+	last := &d.messages[len(d.messages)-1]
+	last.Recipients = append(last.Recipients, to)
+	d.recipients++
+}
+
+// sharesQueue reports whether a site's mail may be queued under the same domains as that of other
+// sites. While it is paused, its mail must be deferred, or that would stand before theirs.
+func (c *Config) sharesQueue(site string) bool {
+	return isRouteKey(site) || c.routes().Has(routing.Sender)
+}
+
+// stillRouted reports whether the route that the shard's leader chose applies to all of a job.
+func (c *Config) stillRouted(j *job) bool {
+	table := c.routes()
+	return !slices.ContainsFunc(j.Message.Recipients, func(to storage.OutgoingRecipient) bool {
+		return c.routeOf(table, &j.Message, &to) != j.Route
+	})
+}
+
+// nextHop returns the server of a route. Its address is zero if it must be looked up in DNS.
+func (c *Config) nextHop(key routeKey) (client.Server, error) {
+	route, ok := key.in(c.routes())
+	if !ok {
+		return client.Server{}, covey.Errorf(covey.Unavailable, "%s", routeChanged.text)
+	}
+	hop := route.Hop
+	addr, err := netip.ParseAddr(hop.Host)
+	if err != nil {
+		addr = c.Routes.HostsFile(hop.Host)
+	}
+	to := client.Server{Name: hop.Host, Addr: netip.AddrPortFrom(addr, hop.Port), TLS: client.Verified, FromStart: hop.TLS == routing.ImplicitTLS}
+	switch hop.TLS {
+	case routing.Opportunistic:
+		to.TLS = client.Opportunistic
+	case routing.NoTLS:
+		to.TLS = client.Clear
+	}
+	if hop.CA != "" {
+		to.Roots = x509.NewCertPool()
+		to.Roots.AppendCertsFromPEM([]byte(hop.CA)) // checked when the route was added
+	}
+	if hop.User == "" {
+		return to, nil
+	}
+	password, err := c.Routes.Password(hop.Password)
+	to.Login = &client.Login{User: hop.User, Password: password}
+	return to, err
+}

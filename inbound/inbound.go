@@ -47,6 +47,10 @@ type Envelope struct {
 	From   covey.Address // the envelope sender; the zero Address for <>
 	TLS    bool
 
+	// Relayed means that Client and Helo are what a gateway saw. They are zero if that is unknown. The
+	// gateway would bounce a rejected message, so Config.RejectDMARC does not apply.
+	Relayed bool
+
 	// The following fields are set just before the first Write. Goroutines started by Begin must
 	// not read them earlier.
 

@@ -160,7 +160,7 @@ func (t *Transaction) Finish(ctx context.Context) (*Verdict, error) {
 	return &t.verdict, nil
 }
 
-// mayBeExempt reports whether the message comes from an exempt forwarder, or is a delivery report,
+// mayBeExempt reports whether the message comes from an exempt forwarder or a gateway, or is a delivery report,
 // which only the recipient's shard can judge and which its sender cannot report as lost. Anyone can
 // give a forgery the form of a report, so it must not claim to be from a person.
 func (t *Transaction) mayBeExempt() bool {
@@ -169,7 +169,7 @@ func (t *Transaction) mayBeExempt() bool {
 			return true
 		}
 	}
-	return t.verdict.Forwarder != ""
+	return t.verdict.Forwarder != "" || t.envelope.Relayed
 }
 
 // Parsed passes the stored message's Summary to the checks. It is called before Finish, and does

@@ -95,6 +95,7 @@ type ListenConfig struct {
 	Submission  []string `toml:"submission"`  // Mail from users, with STARTTLS.
 	Submissions []string `toml:"submissions"` // Mail from users, with implicit TLS.
 	LMTP        []string `toml:"lmtp"`        // Mail from an MTA in front of Covey.
+	Devices     []string `toml:"devices"`     // Mail without a login from the devices in the route table. Keep it unreachable from the Internet.
 	IMAP        []string `toml:"imap"`        // IMAP with STARTTLS.
 	IMAPS       []string `toml:"imaps"`       // IMAP with implicit TLS.
 	POP3        []string `toml:"pop3"`        // POP3 with STLS.
@@ -485,7 +486,7 @@ type service struct {
 
 func (l ListenConfig) services() []service {
 	return []service{
-		{"smtp", l.SMTP}, {"submission", l.Submission}, {"submissions", l.Submissions}, {"lmtp", l.LMTP},
+		{"smtp", l.SMTP}, {"submission", l.Submission}, {"submissions", l.Submissions}, {"lmtp", l.LMTP}, {"devices", l.Devices},
 		{"socketmap", l.Socketmap}, {"auth", l.Auth}, {"dns", l.DNS},
 		{"imap", l.IMAP}, {"imaps", l.IMAPS}, {"pop3", l.POP3}, {"pop3s", l.POP3S}, {"managesieve", l.ManageSieve},
 		{"http", l.HTTP}, {"https", l.HTTPS}, {"console", l.Console}, {"metrics", l.Metrics},

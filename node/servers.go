@@ -194,15 +194,19 @@ func (n *Node) newServers() (err error) {
 	n.servers.searches = search.NewLimiter(0)
 	sm, im, pm, conns := smtpd.NewMetrics(), imapd.NewMetrics(), pop3d.NewMetrics(), n.conns
 	listeners := make(map[smtpd.Kind]serve.Config)
-	for _, k := range []smtpd.Kind{smtpd.MX, smtpd.Submission, smtpd.Submissions, smtpd.LMTP} {
+	for _, k := range []smtpd.Kind{smtpd.MX, smtpd.Submission, smtpd.Submissions, smtpd.LMTP, smtpd.Devices} {
 		cfg := n.servers.files.limit(serve.Config{Conns: n.servers.maxConns, PerAddr: lim.PerAddress}, 1)
 		listeners[k] = n.memory.limitConnections(cfg, smtpConnBytes)
 	}
+	balancers, _ := n.cfg.Listen.proxies() // validated at startup
 	n.servers.smtp, err = smtpd.New(smtpd.Config{
 		Hostname: n.cfg.Node.Hostname, TLS: n.certs.config(), MaxMessageBytes: lim.MessageSize, MaxRecipients: lim.Recipients,
-		Local: n.engine.directory.Local, Strangers: localSenderPolicies[lim.LocalSenders], PerUser: lim.SessionsPerUser,
+		Local: n.engine.directory.Local, Strangers: localSenderPolicies[lim.LocalSenders], PerUser: lim.SessionsPerUser, Proxies: balancers,
 		ClearText: clearText, TrustedLMTP: trusted, LMTPClients: n.certs.lmtpClients(), Listeners: listeners, ServeMetrics: conns, Logger: n.servers.log, Metrics: sm,
-	}, smtpd.Services{Delivery: n.delivery, Directory: n.engine.directory, Logon: n.logon, Register: n.logon, Admit: n.engine.mailboxes.Admit, Inbound: checker})
+	}, smtpd.Services{
+		Delivery: n.delivery, Directory: n.engine.directory, Logon: n.logon, Register: n.logon, Admit: n.engine.mailboxes.Admit,
+		Inbound: checker, Routes: n.engine.directory,
+	})
 	if err != nil {
 		return err
 	}
@@ -273,7 +277,7 @@ func (n *Node) serve(name string, l net.Listener) {
 // serveMail serves a listener until shutdown, or until it is closed.
 func (n *Node) serveMail(name string, l net.Listener) {
 	kinds := map[string]smtpd.Kind{
-		"smtp": smtpd.MX, "submission": smtpd.Submission, "submissions": smtpd.Submissions, "lmtp": smtpd.LMTP,
+		"smtp": smtpd.MX, "submission": smtpd.Submission, "submissions": smtpd.Submissions, "lmtp": smtpd.LMTP, "devices": smtpd.Devices,
 	}
 	var err error
 	kind, isSMTP := kinds[name]

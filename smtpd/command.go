@@ -109,7 +109,7 @@ func (s *session) hello(arg string) (string, *smtp.SMTPError) {
 		return "", replyWrongListener
 	}
 	name, ok := parseHello(arg)
-	if !ok && (arg == "" || !s.c.kind.isSubmission()) {
+	if !ok && (arg == "" || !s.c.kind.isSubmission() && s.c.kind != Devices) {
 		return "", replyBadHello
 	}
 	if !ok { // desktop computers often have invalid host names, which users cannot fix
@@ -137,8 +137,13 @@ func (s *session) mail(arg string) (forward string, reply *smtp.SMTPError) {
 	}
 	s.endTransaction()
 	s.c.deferredChunks = nil
+	if s.c.kind == Devices {
+		if arg, reply = s.deviceSender(arg); reply != nil {
+			return "", reply
+		}
+	}
 	m, bad := parseMail(arg, s.c.srv.cfg.MaxMessageBytes, s.c.kind.isSubmission())
-	if bad == replyNeedUTF8 && s.c.kind == LMTP { // Postfix relays UTF-8 addresses that it accepted without SMTPUTF8
+	if bad == replyNeedUTF8 && (s.c.kind == LMTP || s.device != nil) { // Postfix relays UTF-8 addresses that it accepted without SMTPUTF8
 		m.utf8, bad = true, nil
 	}
 	if bad != nil {
@@ -154,7 +159,7 @@ func (s *session) rcpt(arg string) (string, *smtp.SMTPError) {
 	if s.tx == nil {
 		return "", replyMailFirst
 	}
-	r, reply := parseRcpt(arg, s.tx.utf8 || s.c.kind == LMTP, s.c.kind.isSubmission())
+	r, reply := parseRcpt(s.device.qualify(arg), s.tx.utf8 || s.c.kind == LMTP, s.c.kind.isSubmission())
 	switch {
 	case reply != nil:
 	case len(s.tx.rcptNames) >= s.c.srv.cfg.MaxRecipients:

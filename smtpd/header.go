@@ -67,7 +67,7 @@ func (s *session) protocol() string {
 	if s.c.secure {
 		p += "S"
 	}
-	if s.user != nil {
+	if s.user != nil && s.device == nil {
 		p += "A"
 	}
 	return p

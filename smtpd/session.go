@@ -26,6 +26,7 @@ type session struct {
 	helo           string // empty before EHLO, and again after STARTTLS
 	extended       bool   // the client used EHLO or LHLO
 	user           *directory.Account
+	device         *device      // set if the user is the account of a device
 	onEnd          func()       // called when the session ends; nil unless authenticated
 	tx             *transaction // nil outside a transaction
 	serial         int          // number of the last transaction

@@ -48,6 +48,7 @@ const (
 	Submission              // port 587: mail from users, with STARTTLS
 	Submissions             // port 465: mail from users, with implicit TLS
 	LMTP                    // RFC 2033, for a local MTA: one reply per recipient
+	Devices                 // mail from the devices in the route table, without a login
 	numKinds
 )
 
@@ -62,6 +63,8 @@ func (k Kind) String() string {
 		return "submissions"
 	case LMTP:
 		return "lmtp"
+	case Devices:
+		return "devices"
 	}
 	return fmt.Sprintf("kind %d", uint8(k))
 }
@@ -136,6 +139,9 @@ type Services struct {
 	// Inbound checks mail from other servers. If nil, all senders are trusted.
 	Inbound *inbound.Service
 
+	// Routes has the devices and gateways. If nil, there are none.
+	Routes *directory.Service
+
 	// Admit waits until there is enough memory to receive a message (see mailbox.Service.Admit). If
 	// nil, there is no limit.
 	Admit func(context.Context) (*mailbox.Admission, error)
@@ -162,6 +168,9 @@ type Config struct {
 
 	// TrustedLMTP lists the networks that may use LMTP, in addition to loopback.
 	TrustedLMTP []netip.Prefix
+
+	// Proxies lists the networks of load balancers, which are never devices.
+	Proxies []netip.Prefix
 
 	// LMTPClients returns the CAs for client certificates. A client outside TrustedLMTP may use
 	// LMTP if it presents such a certificate during STARTTLS. If nil, LMTP does not offer STARTTLS.

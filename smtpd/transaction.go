@@ -18,6 +18,7 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/submission"
 )
 
@@ -26,6 +27,7 @@ type transaction struct {
 	mailArgs
 	id        string
 	started   time.Time
+	route     routing.Route        // the route that lists the client; zero if none does
 	spoofed   bool                 // unauthenticated, but the sender has a local address
 	holdUntil time.Time            // scheduled delivery time; zero means immediately
 	receipt   delivery.Receipt     // set after delivery
@@ -44,13 +46,14 @@ func (s *session) begin(m mailArgs) *smtp.SMTPError {
 	if err := s.c.srv.svc.Delivery.Room(); err != nil {
 		return s.refuseSender(m, err)
 	}
-	if s.user != nil {
+	if s.user != nil && s.device == nil {
 		if err := s.checkSender(m); err != nil {
 			return s.refuseSender(m, err)
 		}
 	}
 	spoofed := s.checksSpoofing() && s.c.srv.cfg.Local(m.from.Domain)
-	if spoofed && s.c.srv.cfg.Strangers == RefuseStrangers {
+	route := s.clientRoute()
+	if spoofed && s.c.srv.cfg.Strangers == RefuseStrangers && route.Kind != routing.Split {
 		return replySpoofed
 	}
 	if m.hold.requested() && !s.c.srv.svc.Delivery.Holds() {
@@ -69,6 +72,7 @@ func (s *session) begin(m mailArgs) *smtp.SMTPError {
 		started:   now,
 		holdUntil: until,
 		spoofed:   spoofed,
+		route:     route,
 	}
 	s.beginChecks()
 	return replyMail
@@ -139,7 +143,7 @@ func (s *session) addRecipient(args rcptArgs) *smtp.SMTPError {
 	ctx, cancel := context.WithTimeout(s.c.ctx, s.c.srv.cfg.RecipientTimeout)
 	defer cancel()
 	count := len(s.tx.rcpts.List)
-	i, err := s.tx.rcpts.Add(ctx, to)
+	i, err := s.resolve(ctx, to)
 	if err != nil {
 		s.tx.rcptErr = cmp.Or(errors.Unwrap(err), err) // the log line already has the address
 		return s.refuse(atRcpt, err)
@@ -273,6 +277,10 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 	header, addedID := s.receivedHeader(), false
 	var textOnly bool // the message has no header of its own
 	var verdict verdictFunc
+	data, err := s.rewriteForDevice(data)
+	if err != nil {
+		return delivery.Receipt{}, err
+	}
 	if s.user != nil {
 		raw, _, err := readHeader(&headerMeter{r: data, reserve: s.c.admission.Extend})
 		if err != nil {
@@ -291,11 +299,12 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 		if err != nil {
 			return delivery.Receipt{}, err
 		}
-		if s.checksSpoofing() && !s.tx.spoofed && s.fromLocal(raw) {
-			if s.c.srv.cfg.Strangers == RefuseStrangers {
-				return delivery.Receipt{}, replySpoofed
-			}
-			s.tx.spoofed = true
+		s.tx.spoofed = s.tx.spoofed || s.checksSpoofing() && s.fromLocal(raw)
+		if s.tx.route.Kind != "" {
+			s.checkRelayed(raw)
+		}
+		if s.tx.spoofed && s.c.srv.cfg.Strangers == RefuseStrangers {
+			return delivery.Receipt{}, replySpoofed
 		}
 		if s.tx.spoofed && s.tx.checks == nil { // otherwise the verdict has the mark
 			header = append(s.spoofedField(), header...)

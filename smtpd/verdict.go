@@ -1,6 +1,7 @@
 package smtpd
 
 import (
+	"cmp"
 	"context"
 	"io"
 
@@ -8,10 +9,10 @@ import (
 	"github.com/covey-mail/covey/inbound"
 )
 
-// beginChecks starts the checks for the current transaction, unless its sender is trusted.
+// beginChecks starts the checks for the current transaction, unless its sender is trusted or a relay.
 func (s *session) beginChecks() {
 	checker, client := s.c.srv.svc.Inbound, s.c.raw.Remote()
-	if checker == nil || s.c.kind != MX || checker.Trusts(client) {
+	if checker == nil || s.c.kind != MX || checker.Trusts(client) || s.tx.route.Kind != "" {
 		return
 	}
 	s.tx.checks = checker.Begin(s.c.ctx, inbound.Envelope{ID: s.tx.id, Client: client, Helo: s.helo, From: s.tx.from, TLS: s.c.secure})
@@ -36,7 +37,7 @@ func (s *session) check(start []byte, data io.Reader) (io.Reader, verdictFunc) {
 		if s.c.srv.svc.Inbound == nil || lacksHeader(start) {
 			return data, nil
 		}
-		if tx.verdict = s.c.srv.svc.Inbound.Upstream(start); tx.verdict == nil {
+		if tx.verdict = cmp.Or(tx.verdict, s.c.srv.svc.Inbound.Upstream(start)); tx.verdict == nil {
 			return data, nil
 		}
 		return data, func(context.Context) (*inbound.Verdict, error) { return tx.verdict, nil }

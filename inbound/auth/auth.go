@@ -94,9 +94,13 @@ func (c *Checker) Begin(ctx context.Context, e *inbound.Envelope) inbound.Scan {
 	s.buffer.envelope = e
 	s.lookupCtx, s.stopLookups = context.WithCancel(ctx)
 	client, helo, from := e.Client, e.Helo, e.From
+	s.signals = c.settings.signals != nil && c.settings.signals()
+	if e.Relayed && !client.IsValid() {
+		s.spf = inbound.SPF{Result: inbound.None, Domain: from.Domain, Helo: from.IsZero()}
+		return s
+	}
 	s.start(&s.lookups, func(q *querier) { s.spf = checkSPF(q, client, helo, from) })
 	s.start(&s.lookups, func(q *querier) { s.iprev = checkIPRev(q, client) })
-	s.signals = c.settings.signals != nil && c.settings.signals()
 	if s.signals {
 		s.start(&s.lookups, func(q *querier) { s.facts = c.lookUpEnvelope(q, client, helo, from.Domain) })
 	}

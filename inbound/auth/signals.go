@@ -82,7 +82,7 @@ var sharedAddresses = netip.MustParsePrefix("100.64.0.0/10")
 // addSignals adds the signals to a verdict that has the results of authentication.
 func (s *scan) addSignals(v *inbound.Verdict) {
 	e := evidence{Envelope: s.buffer.envelope, envelopeFacts: s.facts, v: v, local: s.c.settings.local}
-	e.external = !e.Client.IsPrivate() && !e.Client.IsLinkLocalUnicast() && !sharedAddresses.Contains(e.Client)
+	e.external = e.Client.IsValid() && !e.Client.IsPrivate() && !e.Client.IsLinkLocalUnicast() && !sharedAddresses.Contains(e.Client)
 	e.unverified = !v.Authenticated && v.SPF.Result != inbound.TempError && v.DMARC.Result != inbound.TempError && !e.hasSignature(inbound.TempError)
 	var topics []topic
 	deceptive := false

@@ -214,10 +214,12 @@ func requestHeader(e *inbound.Envelope, reverse inbound.IPRev) http.Header {
 			return r
 		}, value))
 	}
-	add("IP", e.Client.String())
-	// rspamd before 3.10 does not look the name up, and adds points if it has none. An address in
-	// brackets is how an MTA says that the client has no confirmed name.
-	add("Hostname", cmp.Or(reverse.Name, "["+e.Client.String()+"]"))
+	if e.Client.IsValid() {
+		add("IP", e.Client.String())
+		// rspamd before 3.10 does not look the name up, and adds points if it has none. An address in
+		// brackets is how an MTA says that the client has no confirmed name.
+		add("Hostname", cmp.Or(reverse.Name, "["+e.Client.String()+"]"))
+	}
 	add("Helo", e.Helo)
 	add("From", "<"+e.From.String()+">")
 	add("Queue-Id", e.ID)

@@ -7,6 +7,7 @@ package routing
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/covey-mail/covey"
 )
@@ -77,3 +78,8 @@ func (r Route) LocalDomain() string {
 
 // Name identifies the route in traces, logs and messages, as in "sender example.org".
 func (r Route) Name() string { return string(r.Kind) + " " + r.Match }
+
+// HasClient reports whether addr is in r.Clients.
+func (r Route) HasClient(addr netip.Addr) bool {
+	return slices.ContainsFunc(r.Clients, func(p netip.Prefix) bool { return p.Contains(addr.Unmap().WithZone("")) })
+}

@@ -114,3 +114,13 @@ func (t *Table) Outbound(senderDomain, recipientDomain string) (Route, bool) {
 	}
 	return t.ForDomain(Sender, senderDomain)
 }
+
+// ForRelay returns a gateway or split route whose server connects from addr.
+func (t *Table) ForRelay(addr netip.Addr) (Route, bool) {
+	for _, r := range t.Of(Split) {
+		if r.HasClient(addr) {
+			return r, true
+		}
+	}
+	return t.ForClient(Gateway, addr)
+}

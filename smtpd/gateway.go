@@ -1,0 +1,77 @@
+package smtpd
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/routing"
+	"github.com/covey-mail/covey/smtpd/internal/received"
+)
+
+// Gateways and the old servers of split domains pass on mail from others, so their mail is checked once the
+// header shows who that was. They have no more right to relay than any other client.
+
+func (s *Server) routes() *routing.Table {
+	if s.svc.Routes == nil {
+		return nil
+	}
+	return s.svc.Routes.Routes()
+}
+
+// clientRoute returns the route that lists the client for this listener, or the zero Route.
+func (s *session) clientRoute() routing.Route {
+	if s.device != nil {
+		return s.device.route
+	}
+	route, listed := s.c.srv.routes().ForRelay(s.c.raw.Remote())
+	if !listed || s.c.kind != MX {
+		return routing.Route{}
+	}
+	s.c.raw.Trust() // the limit per address would apply to the whole Internet
+	return route
+}
+
+// checkRelayed starts the checks for a relay's message, given its first bytes. For mail from a user of an old
+// server, it sets the verdict instead.
+func (s *session) checkRelayed(start []byte) {
+	tx, table, relay := s.tx, s.c.srv.routes(), s.c.raw.Remote()
+	if tx.verdict = s.colleagueVerdict(table, start); tx.verdict != nil {
+		tx.spoofed = false
+		return
+	}
+	checker := s.c.srv.svc.Inbound
+	if checker == nil || tx.route.Kind == routing.Split && checker.Trusts(relay) {
+		return
+	}
+	origin := received.Find(start, func(a netip.Addr) bool {
+		_, listed := table.ForRelay(a)
+		return listed
+	})
+	helo, _ := parseHello(origin.Helo)
+	if origin.Internal && origin.Client.IsValid() { // SPF lists the server, not the places where its users log in
+		origin.Client, helo = relay, s.helo
+	}
+	tx.checks = checker.Begin(s.c.ctx, inbound.Envelope{ID: tx.id, Client: origin.Client, Helo: helo, From: tx.from, TLS: s.c.secure, Relayed: true})
+}
+
+// colleagueVerdict returns a verdict if the client is the old server of the author's domain, and the message
+// comes from one of its users. That server vouches for no other domain.
+func (s *session) colleagueVerdict(table *routing.Table, start []byte) *inbound.Verdict {
+	fields, body := splitHeader(start)
+	o, err := parseOriginators(fields)
+	if err != nil || len(o.from) != 1 || !bytes.HasPrefix(body, []byte("\r\n")) {
+		return nil
+	}
+	route, _ := table.ForDomain(routing.Split, o.from[0].Domain)
+	if !route.HasClient(s.c.raw.Remote()) || !received.Find(start, route.HasClient).Internal {
+		return nil
+	}
+	otherDomain := func(a covey.Address) bool { return !a.IsZero() && a.Domain != o.from[0].Domain }
+	if slices.ContainsFunc(append(o.sender, s.tx.from), otherDomain) {
+		return nil
+	}
+	return &inbound.Verdict{DMARC: inbound.DMARC{Result: inbound.Pass, Domain: route.Match}, Authenticated: true, SenderVerified: !s.tx.from.IsZero()}
+}

@@ -1,0 +1,53 @@
+package received
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+)
+
+var (
+	relays = netip.MustParsePrefix("10.0.0.0/24")
+	client = netip.MustParseAddr("192.0.2.1")
+)
+
+func TestFind(t *testing.T) {
+	const real = "from h (unknown [192.0.2.1]) by gw (Postfix) with ESMTP id 1"
+	plain := Origin{Client: client, Helo: "h"}
+	disguised := Origin{Client: client, Helo: "[10.0.0.1]"}
+	for fields, want := range map[string]Origin{
+		real + "|from x (x [192.0.2.9]) by y with ESMTPA id 1":                  plain,
+		real + ` for <"a with ESMTPA b"@a.test>`:                                plain,
+		"from f (localhost [127.0.0.1]) by gw|from g ([10.0.0.2]) by f|" + real: plain,
+		"by gw (Postfix, from userid 8)|" + real:                                plain,
+		"from h (a.test [192.0.2.1] (may be forged))\r\n\tby gw":                plain,
+		"from a.test ([192.0.2.1]:99 helo=h) by gw":                             plain,
+		"from h ([IPv6:::ffff:192.0.2.1]) by gw":                                plain,
+		"from [10.0.0.1] (unknown [192.0.2.1]) by gw":                           disguised,
+		"from [192.0.2.1] (port=9 helo=[10.0.0.1]) by gw":                       disguised,
+		"from [10.0.0.1] (192.0.2.1) by gw (10.0.0.2) with Microsoft":           disguised,
+		"(qmail 1 invoked)|from unknown (HELO [10.0.0.1]) (192.0.2.1) by gw":    disguised,
+		"from h (a [192.0.2.1]) (using TLS (256 bits)) by gw with ESMTPSA id":   {client, "h", true},
+		"by gw (Postfix, from userid 0)":                                        {Internal: true},
+		"from somewhere by gw|" + real:                                          {},
+	} {
+		header := "Received: " + strings.ReplaceAll(fields, "|", "\r\nReceived: ") + "\r\n\r\n"
+		if got := Find([]byte(header), relays.Contains); got != want {
+			t.Errorf("%s: got %+v, want %+v", fields, got, want)
+		}
+	}
+}
+
+func FuzzFind(f *testing.F) {
+	f.Add("[10.0.0.1]", "Received: from a ([10.0.0.1]) by b with ESMTPA id 1\r\n")
+	f.Fuzz(func(t *testing.T, helo, rest string) {
+		Find([]byte(rest), relays.Contains)
+		if helo == "" || strings.ContainsFunc(helo, func(r rune) bool { return r <= ' ' || r > '~' }) {
+			return
+		}
+		header := "Received: from " + helo + " (unknown [192.0.2.1]) by gw with ESMTP id 1\r\nX: 1\r\n" + rest
+		if got := Find([]byte(header), relays.Contains); got.Client != client || got.Internal {
+			t.Errorf("%q: %+v", header, got)
+		}
+	})
+}

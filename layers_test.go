@@ -112,6 +112,7 @@ var layers = map[string]int{
 	"node/internal/logins":        12,
 	"node/internal/moves":         12,
 	"node/internal/queues":        12,
+	"node/internal/routes":        12,
 	"node/internal/secrets":       12,
 	"node/internal/spamadmin":     12,
 	"node/internal/topology":      12,

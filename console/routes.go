@@ -92,6 +92,11 @@ func routes() []route {
 		post("/aliases/senders/clear", admin.AliasSet, r.clearSenders, r.showAlias),
 		post("/aliases/remove", admin.AliasRemove, r.removeAlias, r.showAlias),
 
+		get("/routes", admin.RouteList, showMailRoutes),
+		post("/routes", admin.RouteAdd, addMailRoute, showMailRoutes),
+		post("/routes/remove", admin.RouteRemove, removeMailRoute, showMailRoutes),
+		post("/routes/test", admin.RouteTest, testMailRoute, showMailRoutes),
+
 		get("/trace", admin.Trace, r.showTrace),
 		get("/queue", admin.QueueList, r.showQueue),
 		get("/queue/messages", admin.QueueList, r.showQueueGroup),
@@ -202,6 +207,7 @@ func (v *request) sections() (list []section) {
 		{Label: "Aliases", Path: "/aliases", Icon: "forward", op: admin.AliasList},
 		{Label: "Trace", Path: "/trace", Icon: "search", op: admin.Trace, StartsGroup: true},
 		{Label: "Queue", Path: "/queue", Icon: "sent", op: admin.QueueList},
+		{Label: "Routes", Path: "/routes", Icon: "link", op: admin.RouteList},
 		{Label: "Sending", Path: "/sending", Icon: "gauge", op: admin.SendingHeld},
 		{Label: "Spam", Path: "/spam", Icon: "spam", op: admin.SpamStatus},
 		{Label: "Backups", Path: "/backups", Icon: "archive", op: admin.BackupShow},

@@ -37,7 +37,7 @@ func (n *Node) startAdmin(context.Context) error {
 		Warnings: func() []admin.Finding {
 			return slices.Concat(n.scannerWarnings(), n.blocklistWarnings(), firstSetup.Warnings())
 		},
-		Junk: n.engine.junk, Delivery: n.delivery, Pickup: hostMail,
+		Junk: n.engine.junk, Delivery: n.delivery, Pickup: hostMail, RouteHost: routeHost{n},
 		Folder: n.dataDir, Links: n.links, Member: n.member, Host: e.host, Replicas: e.replicas, Log: e.log, Directory: e.directory, Table: n.table,
 		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.mailLog, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
 		ReleaseStalled: n.outbound.ReleaseStalled, Spam: e.spam,

@@ -36,7 +36,7 @@ var operatorOperations = []string{
 	admin.DanglingList, admin.DiagnoseNode, admin.StatsHistory, admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, admin.NodeGiveUp, admin.NodeLoss,
 	admin.ClusterSet, admin.ClusterRecover, admin.ClusterRenew, admin.ClusterRestored, admin.ShardRecreate, admin.SecretList, admin.SecretRotate,
 	admin.ClusterSwitch, admin.ClusterPair, admin.SwitchStatus,
-	admin.HostMailEnable, admin.HostMailDisable,
+	admin.HostMailEnable, admin.HostMailDisable, admin.RouteAdd, admin.RouteList, admin.RouteRemove, admin.RouteTest,
 	admin.CompactStart, admin.CompactStop, admin.CompactStatus,
 	admin.RoleSet, admin.RoleRemove, admin.RoleList, admin.TokenCreate, admin.TokenList, admin.TokenRevoke,
 	admin.BackupShow, admin.BackupBegin, admin.BackupClusters, admin.BackupSet, admin.BackupStart, admin.BackupKeys, admin.BackupReport, admin.BackupRuns, admin.BackupRestore,

@@ -24,7 +24,7 @@ Manage accounts
   user, passwd            Manage accounts, or set a password
   role, token, audit      Manage admin roles and API tokens; see who did what
 Control mail flow
-  queue, sending          Manage queued mail, and the sending limits of accounts
+  queue, sending, route   Manage queued mail, sending limits and mail routes
   spam, junk              Train the spam filter; allow or block senders
   sendmail, hostmail      Send mail from cron and scripts; turn that on or off
 Manage stored mail

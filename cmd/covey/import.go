@@ -27,6 +27,8 @@ type userImportCmd struct {
 	Columns  []string `help:"The columns of the file, in order and separated by commas. Each is address, password, quota, name, first-name, last-name, active, disabled, status, hash-function, or - for a column to ignore." placeholder:"NAME"`
 	Encoding string   `help:"Encoding of the file, such as windows-1252, if it is not UTF-8 or UTF-16." placeholder:"NAME"`
 	Invite   string   `help:"Invite the accounts that have no password, and write their links to this new CSV file. This replaces their earlier links; see covey user invite." placeholder:"FILE"`
+
+	OnOldServer bool `help:"Send the mail of the new accounts to the old server of their split domain, and defer their logins."`
 }
 
 // Help implements kong.HelpProvider.
@@ -70,7 +72,10 @@ func (c *userImportCmd) Run(ctx context.Context, std stdio) error {
 		defer links.close()
 	}
 	p := importProgress{std: std, terminal: isTerminal(std.err), total: list.Accounts, last: time.Now()}
-	total, err := list.Send(ctx, client, p.show)
+	total, err := list.SendWith(ctx, func(ctx context.Context, batch admin.ImportRequest) (admin.ImportResult, error) {
+		batch.OnOldServer = c.OnOldServer
+		return ops.UserImport.Call(ctx, client, batch)
+	}, p.show)
 	p.clear()
 	if err == nil {
 		err = list.AddAliases(ctx, aliasOps(client), &total)

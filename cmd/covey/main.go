@@ -61,6 +61,7 @@ type commands struct {
 
 	Sendmail sendmailCmd `cmd:"" help:"Send a message from standard input, like sendmail. It works while the node is down."`
 	Hostmail hostmailCmd `cmd:"" help:"Turn covey sendmail on or off."`
+	Route    routeCmd    `cmd:"" help:"Manage routes: relays, split domains, devices, gateways, journals and host names."`
 
 	Junk junkCmd `cmd:"" help:"Manage allow and block lists, and each account's spam filing."`
 

@@ -43,11 +43,15 @@ type userAddCmd struct {
 	Quota   quota  `help:"Storage quota, such as 2GiB or 500M; 0 for no limit, -1 for the default." default:"-1" placeholder:"SIZE"`
 	Hash    string `help:"Store this password hash instead of asking for a password. The hash must start with a {SCHEME} prefix." placeholder:"HASH" xor:"password"`
 
-	NoPassword bool `help:"Create the account without a password, for a user who logs in with single sign-on; see covey user link." xor:"password"`
+	NoPassword  bool `help:"Create the account without a password, for a user who logs in with single sign-on; see covey user link." xor:"password"`
+	OnOldServer bool `help:"Send the account's mail to the old server of its split domain, and defer its logins."`
 }
 
 func (c *userAddCmd) Run(ctx context.Context, io stdio) error {
 	req := admin.UserRequest{Address: c.Address}
+	if c.OnOldServer {
+		req.OnOldServer = &c.OnOldServer
+	}
 	if c.Quota >= 0 {
 		req.Quota = (*int64)(&c.Quota)
 	}
@@ -103,6 +107,9 @@ type userSetCmd struct {
 	Migrating   bool `help:"Defer the account's mail and logins, as covey import does between passes." xor:"migrating"`
 	NoMigrating bool `help:"Accept mail and logins again, for example after abandoning an import." xor:"migrating"`
 
+	OnOldServer   bool `help:"Send the account's mail to the old server of its split domain, and defer its logins." xor:"migrating"`
+	NoOnOldServer bool `help:"Stop sending the account's mail to the old server. It is deferred until the final import pass." xor:"migrating"`
+
 	forwardFlags
 
 	Name   *string  `help:"User's full name. To remove the name or any other profile field, give it an empty value." placeholder:"TEXT"`
@@ -148,8 +155,11 @@ func (c *userSetCmd) Run(ctx context.Context, io stdio) error {
 	if c.Migrating || c.NoMigrating {
 		req.Migrating = &c.Migrating
 	}
-	if req.Quota == nil && req.Disabled == nil && req.Migrating == nil && req.Forward == nil && len(info) == 0 && !c.NoSecondFactor && !c.NoAppPasswords && !c.NoFilters {
-		return usageError("nothing to change: use --quota, --disable, --enable, --migrating, --no-migrating, --forward, --no-forward, --name, --phone, --address, --field, --no-second-factor, --no-app-passwords or --no-filters")
+	if c.OnOldServer || c.NoOnOldServer {
+		req.OnOldServer = &c.OnOldServer
+	}
+	if req.Quota == nil && req.Disabled == nil && req.Migrating == nil && req.OnOldServer == nil && req.Forward == nil && len(info) == 0 && !c.NoSecondFactor && !c.NoAppPasswords && !c.NoFilters {
+		return usageError("nothing to change: use --quota, --disable, --enable, --migrating, --no-migrating, --on-old-server, --no-on-old-server, --forward, --no-forward, --name, --phone, --address, --field, --no-second-factor, --no-app-passwords or --no-filters")
 	}
 	warnQuota(io, c.Quota)
 	u, err := call(ctx, c.dataFlags, ops.UserSet, req)
@@ -208,7 +218,9 @@ func (c *userShowCmd) Run(ctx context.Context, io stdio) error {
 	if u.Deleted != nil {
 		fmt.Fprintf(io.out, "deleted mail: %s can be recovered with `covey undelete`\n", deletedText(*u.Deleted))
 	}
-	if u.Migrating {
+	if u.OnOldServer {
+		fmt.Fprintln(io.out, "on the old server: its mail follows the domain's split route, and logins are deferred")
+	} else if u.Migrating {
 		fmt.Fprintln(io.out, c.advice("migrating: mail and logins are deferred until the import is finished, or until you run `covey user set "+u.Address+" --no-migrating`"))
 	}
 	if u.Blocked != "" {
@@ -329,6 +341,8 @@ func loginCell(u admin.User) string {
 		return "no"
 	case u.Blocked != "":
 		return "blocked"
+	case u.OnOldServer:
+		return "old-server"
 	case u.Migrating:
 		return "migrating"
 	case u.AwaitsPassword:
@@ -347,6 +361,9 @@ func warnQuota(io stdio, quota *quota) {
 
 // migratingText describes the migrating accounts for covey status.
 func migratingText(m admin.Migrating) string {
+	if m.OnOldServer > 0 {
+		return fmt.Sprintf("%s on the old server, and %d with mail deferred until the final import pass: see `covey user list`", plural(m.OnOldServer, "account"), m.Accounts-m.OnOldServer)
+	}
 	list := strings.Join(m.First, ", ")
 	if more := m.Accounts - len(m.First); more > 0 {
 		list += fmt.Sprintf(" and %d more", more)

@@ -30,17 +30,18 @@ func (s *Server) addAccounts() {
 }
 
 type account struct {
-	Address    string    `json:"address"`
-	ID         uint64    `json:"id"`
-	Shard      uint32    `json:"shard"`
-	QuotaBytes int64     `json:"quota_bytes" doc:"0 means no limit."`
-	UsedBytes  *int64    `json:"used_bytes,omitempty" doc:"Absent if the shard is unavailable."`
-	Messages   *int64    `json:"messages,omitempty" doc:"Absent if the shard is unavailable."`
-	Disabled   bool      `json:"disabled"`
-	Migrating  bool      `json:"migrating" doc:"Its mail is being imported from another server."`
-	Source     string    `json:"source" enum:"local,external,withdrawn" doc:"External accounts come from SQL or LDAP; withdrawn ones have been deleted there."`
-	Role       string    `json:"role,omitempty" enum:"operator,domain-admin,read-only"`
-	CreatedAt  time.Time `json:"created_at"`
+	Address     string    `json:"address"`
+	ID          uint64    `json:"id"`
+	Shard       uint32    `json:"shard"`
+	QuotaBytes  int64     `json:"quota_bytes" doc:"0 means no limit."`
+	UsedBytes   *int64    `json:"used_bytes,omitempty" doc:"Absent if the shard is unavailable."`
+	Messages    *int64    `json:"messages,omitempty" doc:"Absent if the shard is unavailable."`
+	Disabled    bool      `json:"disabled"`
+	Migrating   bool      `json:"migrating" doc:"Its mail is being imported from another server."`
+	OnOldServer bool      `json:"on_old_server" doc:"Its mail follows the split route of its domain."`
+	Source      string    `json:"source" enum:"local,external,withdrawn" doc:"External accounts come from SQL or LDAP; withdrawn ones have been deleted there."`
+	Role        string    `json:"role,omitempty" enum:"operator,domain-admin,read-only"`
+	CreatedAt   time.Time `json:"created_at"`
 
 	LastLoginAt time.Time `json:"last_login_at,omitzero" doc:"Only in lists with details. Absent if the login history, which covers 30 days, has none."`
 
@@ -64,7 +65,7 @@ var sources = map[string]string{"": "local", "outside": "external", "withdrawn":
 
 func accountOf(u admin.User) account {
 	a := account{
-		Address: u.Address, ID: uint64(u.ID), Shard: uint32(u.Shard), QuotaBytes: u.Quota, Disabled: u.Disabled, Migrating: u.Migrating,
+		Address: u.Address, ID: uint64(u.ID), Shard: uint32(u.Shard), QuotaBytes: u.Quota, Disabled: u.Disabled, Migrating: u.Migrating, OnOldServer: u.OnOldServer,
 		Source: sources[u.Origin], Role: string(u.Role), CreatedAt: u.Created, Profile: u.Info, TwoFactor: u.SecondFactor, AppPasswords: u.AppPasswords,
 		Blocked: string(u.Blocked), InvitationExpiresAt: u.InvitationExpires,
 	}

@@ -80,6 +80,7 @@ func New(cfg Config) *Server {
 	s.addAccounts()
 	s.addInvitations()
 	s.addRoles()
+	mailRoutes{s}.register()
 	s.addSessions()
 	s.addSecure()
 	s.addLeaving()

@@ -65,6 +65,8 @@ type RestoreAccountRequest struct {
 
 // Migrating describes the accounts that defer mail and logins because they are being imported.
 type Migrating struct {
+	OnOldServer int `json:"on_old_server,omitempty"` // how many of them get their mail through a split route
+
 	Accounts int      `json:"accounts"`
 	First    []string `json:"first"` // the addresses of a few of them
 }

@@ -94,6 +94,10 @@ type UserRequest struct {
 	// when creating an account.
 	Migrating *bool `json:"migrating,omitempty"`
 
+	// OnOldServer makes the account migrating, and sends its mail along the split route of its domain.
+	// False stops that, and leaves the account migrating.
+	OnOldServer *bool `json:"on_old_server,omitempty"`
+
 	// Info holds profile fields such as name, address and phone. An empty value removes a field,
 	// and fields not listed are kept. A new account does not get them, but its password is
 	// compared with the name.
@@ -128,7 +132,8 @@ type User struct {
 
 	Blocked LoginBlock `json:"blocked,omitempty"`
 
-	Migrating bool `json:"migrating,omitempty"` // see UserRequest
+	Migrating   bool `json:"migrating,omitempty"` // see UserRequest
+	OnOldServer bool `json:"on_old_server,omitempty"`
 	// MigrationID changes whenever the account starts migrating. It is omitted in lists.
 	MigrationID string `json:"migrationId,omitempty"`
 
@@ -209,6 +214,8 @@ type ImportRequest struct {
 	Disabled []bool `json:"disabled,omitempty"`
 	// Verbatim accepts cleartext passwords that look like a placeholder or a hash, such as NULL.
 	Verbatim bool `json:"verbatim,omitempty"`
+	// OnOldServer applies to the new accounts; see UserRequest.
+	OnOldServer bool `json:"on_old_server,omitempty"`
 }
 
 // An ImportResult counts the outcomes of an import.

@@ -235,7 +235,8 @@ func isLoggable(field string) bool {
 		"postmaster", "untried", "hold", "shard", "survivors", "force", "first",
 		"issuer", "subject", "client_id", "noPassword", "delegate", "read_only", "send_as",
 		"role", "domains", "expires", "two_factor", "change", "deliveries", "from", "all", "limit", "rate", "erase",
-		"hourly", "daily", "bounces", "author", "sent_by":
+		"hourly", "daily", "bounces", "author", "sent_by",
+		"kind", "match", "via", "tls", "clients", "account", "replace":
 		return true
 	}
 	return slices.ContainsFunc(append(settings.Cluster(), settings.Account()...), func(s settings.Setting) bool {
@@ -245,6 +246,9 @@ func isLoggable(field string) bool {
 
 // auditTarget returns the name of what a request applies to, if it has one.
 func auditTarget(fields map[string]string) string {
+	if fields["match"] != "" { // a route, which the admins of its domain must not see
+		return fields["kind"] + " " + fields["match"]
+	}
 	target := cmp.Or(fields["address"], fields["name"], fields["domain"], fields["node"], fields["main"])
 	if target == "" && fields["id"] != "" {
 		return "id:" + fields["id"]

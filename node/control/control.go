@@ -43,6 +43,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/compaction"
 	"github.com/covey-mail/covey/node/internal/lifecycle"
 	"github.com/covey-mail/covey/node/internal/pickup"
+	"github.com/covey-mail/covey/node/internal/routes"
 	"github.com/covey-mail/covey/node/keys"
 	"github.com/covey-mail/covey/node/maillog"
 	"github.com/covey-mail/covey/node/route"
@@ -111,6 +112,7 @@ type Config struct {
 	Resolver  func() (*mx.Resolver, error)       // returns a resolver with an empty cache
 	Smarthost string                             // may be empty
 	Pickup    *pickup.Service                    // may be nil
+	RouteHost routes.Host                        // may be nil
 
 	OutboundRecipients int // this node's hourly limit per account
 

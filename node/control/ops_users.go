@@ -88,6 +88,9 @@ func renameOwnUser(ctx context.Context, d *scope, r admin.RenameRequest, op Oper
 
 // importOwnUsers rejects the whole request if any line is for an account that the admin may not change.
 func importOwnUsers(ctx context.Context, d *scope, r admin.ImportRequest, op Operation[admin.ImportRequest, admin.ImportResult]) (admin.ImportResult, error) {
+	if r.OnOldServer {
+		return admin.ImportResult{}, errNotAllowed
+	}
 	r.Lines = slices.Clone(r.Lines)
 	for i, line := range r.Lines {
 		// The importer must see exactly the lines that are checked here.

@@ -22,6 +22,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/moves"
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/node/internal/queues"
+	"github.com/covey-mail/covey/node/internal/routes"
 	"github.com/covey-mail/covey/node/internal/scheduled"
 	"github.com/covey-mail/covey/node/internal/secrets"
 	"github.com/covey-mail/covey/node/internal/secure"
@@ -63,6 +64,7 @@ type services struct {
 	queues  *queues.Service
 	holds   *holds.Service
 	tracing *tracing.Service
+	routes  *routes.Service
 	backups *backupadmin.Service
 
 	secrets    *secrets.Service
@@ -241,6 +243,7 @@ func (s *Server) addAccountServices(cfg Config) {
 }
 
 func (s *Server) addMailServices(cfg Config) {
+	s.routes = routes.New(routes.Config{Directory: cfg.Directory, Keys: cfg.Keys, Peers: s.peers, Host: cfg.RouteHost})
 	s.spam = spamadmin.New(spamadmin.Config{
 		Directory: cfg.Directory,
 		Mailboxes: cfg.Mailboxes,
@@ -370,6 +373,7 @@ func (s *Server) addClusterServices(cfg Config) {
 			s.moves.AddStatus,
 			s.holds.AddStatus,
 			s.hostMail.AddStatus,
+			s.routes.AddStatus,
 			s.users.AddStatus,
 			s.users.AddQuotaStatus,
 			s.leavers.AddStatus,

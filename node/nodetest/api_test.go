@@ -226,6 +226,8 @@ func TestAPIErrors(t *testing.T) {
 
 // apiBodies has a valid body for each operation that needs one. All concern example.org.
 var apiBodies = map[string]string{
+	"create_route":    `{"kind":"gateway","match":"192.0.2.1"}`,
+	"test_route":      `{"from":"u0@example.org","to":"a@far.example"}`,
 	"leave":           `{"copy_to":"u1@example.org"}`,
 	"import_accounts": `{"file":"Email,Name\nimported@example.org,New\n"}`,
 	"change_accounts": `{"action":"disable","addresses":["u0@example.org"]}`,
@@ -255,7 +257,8 @@ func TestAPIRoles(t *testing.T) {
 	other.want(201, "POST /accounts", `{"address":"own@other.example","password":"a long password"}`)
 	id := op.list("/queue?", 1, "id")[0]
 	names := strings.NewReplacer("/api/v1", "", "/aliases/{address}", "/aliases/team@example.org", "{address}", "u0@example.org", "{target}", "u1@example.org",
-		"{delegate}", "u1@example.org", "{domain}", "example.org", "{selector}", "s1", "{id}", id, "{node}", op.n.Name(), "{sender}", "far.example")
+		"{delegate}", "u1@example.org", "{domain}", "example.org", "{selector}", "s1", "{id}", id, "{node}", op.n.Name(), "{sender}", "far.example",
+		"{kind}", "sender", "{match}", "example.org")
 	state := func() (all []string) {
 		for _, path := range []string{"/domains", "/accounts/u0@example.org", "/aliases", "/admins", "/queue", "/cluster/rebalance"} {
 			all = append(all, op.want(200, "GET "+path, "").text)
@@ -275,7 +278,7 @@ func TestAPIRoles(t *testing.T) {
 			if method == "get" {
 				op.want(200, request, "")
 			}
-			operatorOnly := under("/nodes", "/cluster", "/backups", "/tokens")
+			operatorOnly := under("/nodes", "/cluster", "/backups", "/tokens", "/routes")
 			// These two quote the user's filters and signatures.
 			if method == "get" && !operatorOnly && !under("/accounts/{address}/review", "/accounts/{address}/leaving") {
 				readOnly.want(200, request, "")

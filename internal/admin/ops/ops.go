@@ -161,3 +161,11 @@ const (
 	HostMailEnable  Op[admin.Name, admin.HostMail] = admin.HostMailEnable
 	HostMailDisable Op[admin.Empty, admin.Done]    = admin.HostMailDisable
 )
+
+// Routes.
+const (
+	RouteAdd    Op[admin.RouteRequest, admin.RouteChange] = admin.RouteAdd
+	RouteList   Op[admin.Empty, []admin.Route]            = admin.RouteList
+	RouteRemove Op[admin.RouteKey, admin.RouteChange]     = admin.RouteRemove
+	RouteTest   Op[admin.RouteQuery, admin.RoutePath]     = admin.RouteTest
+)

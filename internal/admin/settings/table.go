@@ -155,6 +155,10 @@ func Account() []Setting {
 		Help:    "Defer the account's mail and logins, as covey import does between passes.",
 		Warning: "While this is on, the user cannot log in and new mail is deferred. An import that is in progress relies on that.",
 	}, {
+		Name: "on_old_server", Label: "On the old server", Type: onOff(), Default: "off", Feature: feature.Routes, OperatorOnly: true,
+		Help:    "Send the account's mail to the old server of its split domain, and defer its logins.",
+		Warning: "While this is on, the user cannot log in here. Afterward, mail is deferred until the final import pass.",
+	}, {
 		Name: "no_second_factor", field: "noSecondFactor", Label: "Turn off two-factor authentication", Type: onOff(),
 		Help: "Turn off the account's two-factor authentication until the user sets it up again, for example after the user has lost their device.",
 	}, {

@@ -45,6 +45,7 @@ const (
 	KindDomain  Kind = "domain"
 	KindAccount Kind = "account"
 	KindAlias   Kind = "alias"
+	KindRoute   Kind = "route"
 	KindBackup  Kind = "backup"
 )
 

@@ -25,6 +25,7 @@ type Document struct {
 	Domains  []Domain
 	Accounts []Account
 	Aliases  []Alias
+	Routes   []Field[admin.RouteRequest] `json:",omitempty"`
 	Backup   *Backup
 }
 

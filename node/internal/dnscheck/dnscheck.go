@@ -4,6 +4,7 @@
 package dnscheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/hostname"
@@ -60,6 +62,16 @@ func New(cfg Config) *Checker {
 func (c *Checker) Records(ctx context.Context, r admin.DNSRequest) (a admin.DNSAnswer, err error) {
 	a = admin.DNSAnswer{Records: []admin.DNSRecord{}, Notes: []string{}}
 	p := publish.Plan{Smarthost: c.cfg.Smarthost}
+	routes := c.cfg.Directory.Routes()
+	if route, ok := routes.ForDomain(routing.Sender, cmp.Or(c.cfg.Directory.AliasOf(r.Domain), r.Domain)); ok {
+		p.Smarthost = route.Hop.Host
+	}
+	if routes.Has(routing.Recipient) {
+		a.Notes = append(a.Notes, smarthostNote+"other servers for some recipients: if they pass it on to the Internet, add them to the SPF record")
+	}
+	if route, ok := routes.ForDomain(routing.Split, r.Domain); ok {
+		a.Notes = append(a.Notes, smarthostNote+route.Hop.Host+" for accounts that have not moved: keep that server in the SPF record")
+	}
 	if p.Domain, err = mx.ASCII(r.Domain); err != nil {
 		return a, err
 	}

@@ -58,6 +58,7 @@ func newPlan(ctx context.Context, a *Applier, r setupfile.Request, past *history
 		p.planAccount(ctx, account)
 	}
 	p.planAliases(ctx, doc.Aliases)
+	p.planRoutes(ctx, doc.Routes)
 	if doc.Backup != nil {
 		p.planBackup(ctx, doc.Backup)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/backups"
 	"github.com/covey-mail/covey/node/control"
+	"github.com/covey-mail/covey/node/keys"
 )
 
 // quorumTimeout limits the wait for the directory before anything is planned.
@@ -32,6 +33,7 @@ type Applier struct {
 	Delivery  *delivery.Service
 	Settings  settings.Store   // used only for dry runs
 	Backups   *backups.Service // used only for reading
+	Keys      *keys.Keeper     // used only for reading
 }
 
 // Handler adds setupfile.Apply to the handler of the admin socket.

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 )
@@ -105,6 +106,10 @@ func (s *Service) migrating() *admin.Migrating {
 		return nil
 	}
 	m := &admin.Migrating{Accounts: total}
+	for _, r := range s.cfg.Directory.Routes().Of(routing.Split) {
+		n, _ := s.cfg.Directory.RouteEditor().CountOnOldServer(r.Match)
+		m.OnOldServer += n
+	}
 	for _, addr := range first {
 		m.First = append(m.First, addr.String())
 	}

@@ -122,21 +122,22 @@ func (s *Service) describeUsers(ctx context.Context, accounts []directory.Accoun
 	for i, a := range accounts {
 		leader, _ := s.cfg.Table.Known(a.Shard)
 		list[i] = admin.User{
-			Address:   a.Address.String(),
-			ID:        a.ID,
-			Shard:     a.Shard,
-			Quota:     a.Quota,
-			Disabled:  a.Disabled,
-			Created:   a.Created,
-			Bytes:     used[i].bytes,
-			Messages:  used[i].messages,
-			Nodes:     naming.Nodes(s.cfg.Directory.Voters(a.Shard)),
-			Leader:    naming.Node(leader),
-			Host:      names[leader],
-			Origin:    naming.Origin(a.Origin),
-			Migrating: a.Migrating,
-			Role:      naming.Role(s.cfg.Directory.Role(a.ID).Role),
-			Blocked:   s.cfg.Secure.BlockOf(a.ID),
+			Address:     a.Address.String(),
+			ID:          a.ID,
+			Shard:       a.Shard,
+			Quota:       a.Quota,
+			Disabled:    a.Disabled,
+			Created:     a.Created,
+			Bytes:       used[i].bytes,
+			Messages:    used[i].messages,
+			Nodes:       naming.Nodes(s.cfg.Directory.Voters(a.Shard)),
+			Leader:      naming.Node(leader),
+			Host:        names[leader],
+			Origin:      naming.Origin(a.Origin),
+			Migrating:   a.Migrating,
+			OnOldServer: a.OnOldServer,
+			Role:        naming.Role(s.cfg.Directory.Role(a.ID).Role),
+			Blocked:     s.cfg.Secure.BlockOf(a.ID),
 		}
 		if err := s.describeInvitation(ctx, a, &list[i]); err != nil {
 			return nil, err

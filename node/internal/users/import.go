@@ -45,6 +45,9 @@ func (s *Service) ImportUsers(ctx context.Context, r admin.ImportRequest) (admin
 	for i, line := range r.Lines { // every step must see the same address
 		r.Lines[i] = strings.TrimLeft(line, "\ufeff")
 	}
+	if r.OnOldServer {
+		ctx = directory.WithOnOldServer(ctx)
+	}
 	im := userImport{s: s, req: r}
 	im.req.Lines = slices.Clone(r.Lines)
 	bare, err := im.sortOut(ctx)

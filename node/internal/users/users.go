@@ -32,6 +32,9 @@ func (s *Service) AddUser(ctx context.Context, r admin.UserRequest) (admin.User,
 	if err := s.cfg.Lifecycle.HandOverIfWithdrawn(ctx, addr); err != nil {
 		return admin.User{}, err
 	}
+	if r.OnOldServer != nil && *r.OnOldServer {
+		ctx = directory.WithOnOldServer(ctx)
+	}
 	existing, _ := s.cfg.Directory.Lookup(ctx, addr) // AddAccount reports a failing directory
 	a, err := s.cfg.Directory.AddAccount(ctx, addr, secret, quota)
 	if err != nil {
@@ -84,6 +87,15 @@ func (s *Service) UpdateUser(ctx context.Context, r admin.UserRequest) (admin.Us
 		c, err := s.cfg.Directory.Credentials(ctx, addr) // also finds accounts that so far exist only in the account database
 		if err == nil && (c.Migrating || *r.Migrating || feature.MigratingAccounts.On(s.cfg.Directory.Level())) {
 			_, err = s.cfg.Directory.SetMigrating(ctx, directory.SetMigrating{Account: c.ID, Migrating: *r.Migrating})
+		}
+		if err != nil {
+			return admin.User{}, err
+		}
+	}
+	if r.OnOldServer != nil {
+		c, err := s.cfg.Directory.Credentials(ctx, addr)
+		if err == nil && (*r.OnOldServer || feature.Routes.On(s.cfg.Directory.Level())) {
+			_, err = s.cfg.Directory.RouteEditor().SetOnOldServer(ctx, directory.SetOnOldServer{Account: c.ID, On: *r.OnOldServer})
 		}
 		if err != nil {
 			return admin.User{}, err
@@ -157,6 +169,9 @@ func (s *Service) RenameUser(ctx context.Context, r admin.RenameRequest) (admin.
 	}
 	if err := naming.RejectNewPattern(ctx, s.cfg.Directory, to); err != nil {
 		return admin.User{}, err
+	}
+	if a, _ := s.cfg.Directory.Lookup(ctx, from); a.OnOldServer {
+		return admin.User{}, covey.Errorf(covey.Conflict, "%s is on the old server, which does not know the new address: rename it after it has moved", from)
 	}
 	a, err := s.cfg.Lifecycle.Rename(ctx, from, to)
 	if err != nil {

@@ -125,6 +125,9 @@ func (r *run) importAccount(ctx context.Context, job Job, result *Result) error 
 		if err != nil {
 			return err
 		}
+		if now.OnOldServer && !r.Options.More {
+			return errors.New("new mail still goes to the old server: add --more, or first run `covey user set " + now.Address + " --no-on-old-server`")
+		}
 		user.Migrating = now.Migrating
 		return r.runPass(ctx, job, to, user, result)
 	})

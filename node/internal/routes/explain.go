@@ -1,0 +1,141 @@
+package routes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/routing"
+	"github.com/covey-mail/covey/node/admin"
+)
+
+// maxSteps limits the explanation for a large list.
+const maxSteps = 1000
+
+// An explanation follows one message through the directory and the route table.
+type explanation struct {
+	dir     *directory.Service
+	table   *routing.Table
+	node    Node
+	steps   []admin.RouteStep
+	domains []string // the hosted domains that send or receive the message
+}
+
+// Test explains where a message would go. It does not consider quotas, filters, spam or who may post to a list.
+func (s *Service) Test(ctx context.Context, q admin.RouteQuery) (admin.RoutePath, error) {
+	to, err := covey.ParseAddress(q.To)
+	if err != nil {
+		return admin.RoutePath{}, err
+	}
+	e := explanation{dir: s.cfg.Directory, table: s.cfg.Directory.Routes(), node: s.cfg.Host.Describe()}
+	sender, err := e.sender(ctx, q)
+	if err != nil {
+		return admin.RoutePath{}, err
+	}
+	x, err := e.dir.Expand(ctx, to)
+	switch remote := !e.dir.Local(to.Domain); {
+	case remote && sender.IsZero():
+		e.add(q.To, "", "rejected: only an account or a device may send to other domains")
+	case remote:
+		e.remote(sender.Domain, to, "sent")
+		e.journals(sender.Domain)
+	case errors.Is(err, covey.NotFound):
+		e.add(q.To, "", "rejected: no such user")
+	case err != nil:
+		return admin.RoutePath{}, err
+	default:
+		e.local(x)
+		e.journals(sender.Domain, to.Domain)
+	}
+	return admin.RoutePath{Steps: e.steps}, nil
+}
+
+func (e *explanation) add(address, route, result string) {
+	switch {
+	case len(e.steps) < maxSteps:
+		e.steps = append(e.steps, admin.RouteStep{Address: address, Result: result, Route: route})
+	case len(e.steps) == maxSteps:
+		e.steps = append(e.steps, admin.RouteStep{Result: "further steps are not shown"})
+	}
+}
+
+// sender returns the address of the account that sends the message, or the zero Address for a stranger.
+func (e *explanation) sender(ctx context.Context, q admin.RouteQuery) (none covey.Address, _ error) {
+	from, err := covey.ParseSender(q.From)
+	if err != nil && q.From != "" && q.From != "<>" {
+		return none, err
+	}
+	if q.Client == "" {
+		if owners, _ := e.dir.Owners(ctx, from); len(owners) > 0 {
+			e.add(q.From, "", "submitted by the account "+owners[0].Address.String())
+			return owners[0].Address, nil
+		}
+		e.add(q.From, "", "arrives from another server, because no account has this address")
+		return none, nil
+	}
+	client, err := netip.ParseAddr(q.Client)
+	if err != nil {
+		return none, covey.Errorf(covey.Invalid, "%.80q is not an IP address", q.Client)
+	}
+	if r, ok := e.table.ForClient(routing.Device, client); ok {
+		c, err := e.dir.ActiveSender(ctx, r.Account)
+		if err != nil {
+			return none, covey.Errorf(covey.Invalid, "route %s rejects all mail: %v", r.Name(), err)
+		}
+		e.add(q.Client, r.Name(), "sends as "+c.Address.String()+", on the listener for devices")
+		return c.Address, nil
+	}
+	if r, ok := e.table.ForRelay(client); ok {
+		e.add(q.Client, r.Name(), "the sender checks use the client that this server saw")
+	} else {
+		e.add(q.Client, "", "is neither a device nor a gateway")
+	}
+	return none, nil
+}
+
+func (e *explanation) local(x directory.Expansion) {
+	for _, a := range x.Accounts {
+		e.domains = append(e.domains, a.Address.Domain)
+		r, split := e.table.ForDomain(routing.Split, a.Address.Domain)
+		switch address := a.Address.String(); {
+		case a.OnOldServer && split:
+			e.add(address, r.Name(), "sent to the old server "+via(r.Hop)+", because the account has not moved")
+		case a.Migrating:
+			e.add(address, "", "deferred until the account's import is finished")
+		case !slices.ContainsFunc(x.External, func(f directory.Forward) bool { return f.Account == a.ID && f.NoCopy }):
+			e.add(address, "", "delivered to the mailbox")
+		}
+	}
+	for _, f := range x.External {
+		e.remote(cmp.Or(e.dir.AliasOf(f.Via.Domain), f.Via.Domain), f.To, fmt.Sprintf("forwarded by %s", f.Via))
+	}
+}
+
+func (e *explanation) remote(senderDomain string, to covey.Address, verb string) {
+	switch r, ok := e.table.Outbound(senderDomain, to.Domain); {
+	case ok:
+		e.add(to.String(), r.Name(), verb+" through "+via(r.Hop))
+	case e.node.Smarthost != "":
+		e.add(to.String(), "", verb+" through the smarthost "+e.node.Smarthost+", because no route matches")
+	default:
+		e.add(to.String(), "", verb+" to the MX hosts of "+to.Domain+", because no route matches")
+	}
+	if e.node.NoOutbound {
+		e.add(to.String(), "", "but not by this node, where outbound mail is disabled")
+	}
+}
+
+func (e *explanation) journals(domains ...string) {
+	seen := make(map[string]bool)
+	for _, domain := range append(domains, e.domains...) {
+		if r, ok := e.table.ForDomain(routing.Journal, domain); ok && !seen[r.Match] {
+			seen[r.Match] = true
+			e.add(r.Archive.String(), r.Name(), "gets a journal report")
+		}
+	}
+}

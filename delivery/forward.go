@@ -258,6 +258,7 @@ func (f *forwarder) complete(cmd *storage.Deliver, aliases []storage.Addressee) 
 		switch {
 		case a.Forward.Member != 0:
 			a.Notify = cmp.Or(f.requested[a.Forward.Member], a.Notify)
+			f.prepareForOldServer(a)
 			out.EnvelopeID = f.envelopeID
 			f.log("member deferred", a.Address, a.Forward.Via, f.waiting[a.Forward.Member].cause)
 		case a.Awaits() != 0:

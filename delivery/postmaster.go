@@ -62,7 +62,7 @@ func (s *Service) unknownPostmaster(ctx context.Context, to covey.Address) (Reci
 	case err != nil:
 		return Recipient{}, err
 	default:
-		return Recipient{Address: to, Targets: []directory.Account{a}}, nil
+		return Recipient{Address: to, Targets: []directory.Account{a}, route: route{shared: s.cfg.Forward.onOldServer(a)}}, nil
 	}
 }
 
@@ -105,10 +105,11 @@ func (s *Service) queuedPostmaster(ctx context.Context, a storage.Addressee, acc
 	}
 	if a.Awaits() == storage.AwaitsMailbox || !s.hostedSince(to.Domain, accepted) {
 		account, err := s.postmaster(ctx, to.Domain, accepted)
-		if err == nil {
+		unmoved := s.cfg.Forward.onOldServer(account)
+		if err == nil && !unmoved {
 			err = account.CheckMigrating()
 		}
-		return Recipient{Address: to, Targets: []directory.Account{account}}, err
+		return Recipient{Address: to, Targets: []directory.Account{account}, route: route{shared: unmoved}}, err
 	}
 	r, err := s.expand(ctx, to)
 	switch {

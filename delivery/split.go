@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"context"
+	"errors"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
@@ -19,6 +20,19 @@ func (c *ForwardConfig) onOldServer(a directory.Account) bool {
 	}
 	_, ok := c.Directory.Routes().ForDomain(routing.Split, a.Address.Domain)
 	return ok
+}
+
+// prepareForOldServer completes a waiting copy if its account is migrating in a split domain.
+func (f *forwarder) prepareForOldServer(a *storage.Addressee) {
+	w := f.waiting[a.Forward.Member]
+	_, split := f.s.cfg.Forward.Directory.Routes().ForDomain(routing.Split, w.address.Domain)
+	if !split || !errors.Is(w.cause, directory.ErrMigrating) {
+		return
+	}
+	a.Forward.Tracked = true
+	if f.spam { // unlike the verdict in the copy, this includes the cluster-wide lists
+		a.Notify = NotifyNever
+	}
 }
 
 // checkMigratingAlone is like Config.CheckMigrating, but accepts an account that follows a split route.

@@ -3,6 +3,8 @@ package storage
 import (
 	"slices"
 	"time"
+
+	"github.com/covey-mail/covey"
 )
 
 // A Period is an interval on the clock of the node that proposes a command.
@@ -27,9 +29,18 @@ func (m *machine) storedMeanwhile(c *Deliver, mb *mailbox) bool {
 	if c.AnyMailbox {
 		candidates = m.t.mailboxes(mb.Account, "")
 	}
-	keys := make(map[uint64]bool, len(candidates))
-	for _, candidate := range candidates {
-		at := placement{c.Hash, candidate.ID}
+	ids := make([]covey.MailboxID, len(candidates))
+	for i, candidate := range candidates {
+		ids[i] = candidate.ID
+	}
+	return placedMeanwhile(m, c, ids)
+}
+
+// placedMeanwhile is like storedMeanwhile for any of the given mailboxes.
+func placedMeanwhile(m *machine, c *Deliver, ids []covey.MailboxID) bool {
+	keys := make(map[uint64]bool, len(ids))
+	for _, id := range ids {
+		at := placement{c.Hash, id}
 		for d := range m.unconfirmed.at(at) {
 			if c.Abandoned.includes(d.time) {
 				return true

@@ -422,7 +422,7 @@ type RecentBox struct {
 type Result struct {
 	Err       error              // has a covey.Kind; if not nil, nothing changed
 	Undecided []covey.DeliveryID // Deliver: up to MaxUndecided earlier deliveries that this one may duplicate; if set, nothing changed
-	Placed    []Placed           // Deliver: one per recipient (see Actions), then one for Outgoing; Append: one; Copy: one per message, by source UID
+	Placed    []Placed           // Deliver: one per recipient (see Actions), one per Forward.Tracked, then one for Outgoing; Append: one; Copy: one per message, by source UID
 	UIDs      []UIDRange         // StoreFlags: messages that now have the requested flags; Expunge, Copy with Move: removed messages
 	Conflicts []UIDRange         // StoreFlags: messages skipped because of UnchangedSince
 	Outgoing  []Selection        // Attempt: recipients claimed; Outcome, ChangeOutgoing: recipients changed

@@ -75,6 +75,14 @@ func (m *machine) deliver(c *Deliver, r *Result) error {
 			claimed[i] = true
 		}
 	}
+	for _, at := range trackedPlacements(c) {
+		p := placeTracked(m, c, at)
+		if p.UID == 0 {
+			claimed = append(claimed, make([]bool, len(r.Placed)-len(claimed))...)
+			claimed = append(claimed, true)
+		}
+		r.Placed = append(r.Placed, p)
+	}
 	skipped := diverted != nil && len(c.Recipients)+len(diverted.Rest) < recipients // by confirmedBeforeLeaving
 	r.Overtaken = c.overtaken(r.Placed) || skipped && !c.Abandoned.IsZero()
 	if n := fx.stored + m.deliverNonlocal(c, r, &fx) + m.redirect(diverted); n > 0 {
@@ -109,6 +117,10 @@ func (m *machine) undecided(c *Deliver) (ids []covey.DeliveryID) {
 		if to := m.recipientTarget(&c.Recipients[i]); to.existing != nil {
 			collect(placement{c.Hash, to.existing.ID})
 		}
+		collect(trackedPlacement(c, c.Recipients[i].Account))
+	}
+	for _, at := range trackedPlacements(c) {
+		collect(at)
 	}
 	if c.Outgoing != nil {
 		collect(c.remotePlacement())
@@ -166,7 +178,7 @@ func (m *machine) deliverTo(c *Deliver, i int, earlier []Placed, fx *effects) (p
 	if p, ok := m.unconfirmed.claim(placement{c.Hash, mb.ID}, c.NotResendOf); ok {
 		return p, false
 	}
-	if c.MatchConfirmed && m.confirmed.has(placement{c.Hash, mb.ID}, c.Time.Unix()-maxClockSkew) || m.storedMeanwhile(c, mb) {
+	if c.MatchConfirmed && m.confirmed.has(placement{c.Hash, mb.ID}, c.Time.Unix()-maxClockSkew) || m.storedMeanwhile(c, mb) || queuedEarlier(m, c, rc.Account) {
 		return Placed{Mailbox: mb.ID, UIDValidity: mb.UIDValidity, Repeat: true}, false
 	}
 	filed := c.filed(i)

@@ -32,6 +32,10 @@ type Forward struct {
 	// detected, so a message is not forwarded again because its verdict has changed.
 	Skip bool
 
+	// Tracked, in a Deliver, means that a resend is detected for this Member on its own, as for a mailbox.
+	// It is set from directory.LevelRoutes on.
+	Tracked bool `json:",omitempty"`
+
 	// Resolution is set if the recipient's address is local, from directory.LevelOwners on.
 	Resolution *Resolution `json:",omitempty"`
 
@@ -174,6 +178,9 @@ func appendNotify(b []byte, a *Addressee) []byte {
 	if f.Journal != nil {
 		return appendJournal(append(b, journalMarker), f.Journal)
 	}
+	if f.Tracked {
+		b = append(b, trackedMarker)
+	}
 	if f.Cause != (Cause{}) {
 		b = append(b, causeMarker)
 		b = wire.AppendUint(b, uint64(f.Cause.Writer))
@@ -194,6 +201,10 @@ func (r decoder) notify() (Notify, Forward) {
 	if n == journalMarker {
 		return NotifyNever, Forward{Journal: r.journal()}
 	}
+	tracked := n == trackedMarker
+	if tracked {
+		n = r.Byte()
+	}
 	var cause Cause
 	if n == causeMarker {
 		cause = Cause{Writer: r.account(), Forwarder: r.account(), Kept: r.Bool()}
@@ -203,11 +214,11 @@ func (r decoder) notify() (Notify, Forward) {
 		n = r.Byte()
 	}
 	if n&notifyForward == 0 {
-		return Notify(n), Forward{Cause: cause}
+		return Notify(n), Forward{Cause: cause, Tracked: tracked}
 	}
 	f := Forward{
 		Via: r.String(), Account: r.account(), Sender: SenderTrust(r.Byte()), Member: r.account(), Fields: r.String(),
-		Judge: r.account(), NoCopy: r.Bool(), Skip: r.Bool(), Cause: cause,
+		Judge: r.account(), NoCopy: r.Bool(), Skip: r.Bool(), Cause: cause, Tracked: tracked,
 	}
 	if f.Via == "" {
 		r.Fail("forward without an address")

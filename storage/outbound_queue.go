@@ -148,14 +148,18 @@ func (c *Deliver) enqueue() Enqueue {
 func (m *machine) deliverNonlocal(c *Deliver, r *Result, fx *effects) (refs int) {
 	m.markReported(c)
 	var p Placed
+	var out *Outgoing
 	if c.Outgoing != nil {
 		p, _ = m.unconfirmed.claim(c.remotePlacement(), c.NotResendOf)
+		out = newOutgoing(c.Outgoing, r.Placed[len(c.Recipients):], p.Repeat)
 	}
 	var number uint64
 	switch {
-	case c.Outgoing != nil && !p.Repeat:
-		number = m.queueOutbound(c, c.Sender, c.Outgoing, fx.redirects)
-		p.Outgoing = number
+	case out != nil:
+		number = m.queueOutbound(c, c.Sender, out, fx.redirects)
+		if !p.Repeat {
+			p.Outgoing = number
+		}
 	case fx.envelope != nil: // a resend to the remote recipients may still be new to a local one
 		number = m.queueOutbound(c, fx.envelope.Sender, &Outgoing{Envelope: Envelope{Expires: fx.envelope.Expires}}, fx.redirects)
 	case len(c.Journal) > 0 && (fx.diverted || len(c.Rest) > 0 || slices.ContainsFunc(r.Placed, isFirstCopy)):

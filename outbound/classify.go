@@ -36,7 +36,11 @@ func (s *sender) classify(j job, to storage.OutgoingRecipient, got client.Result
 		s.cfg.Metrics.Uncertain.Inc()
 	case errors.Is(got.Err, errNoLeaderContact), got.Reply.Code == 0 && s.sending.Err() != nil:
 		return s.result(j, to, storage.NotBegun, text) // the server certainly does not have the message
-	case j.Route != "" && s.relayRejectsUs(got.Reply), j.Route.isSplit() && !mayBounce(&j.Message, to):
+	case j.Route != "" && s.relayRejectsUs(got.Reply):
+	case j.Route.isSplit() && !mayBounce(&j.Message, to):
+		if s.isPermanent(got) && (isSpam(to) || got.Reply.Stage == client.AtEnd) {
+			text = keptPrefix + text
+		}
 	case s.isPermanent(got):
 		return s.result(j, to, storage.Refused, text)
 	}

@@ -115,8 +115,10 @@ func (c *Config) byRoute(due []dueMail) (split []dueMail) {
 	return split
 }
 
+// add adds a recipient. Each copy for an old server becomes a job of its own, so that its route is checked
+// just before its transaction, and a crash does not repeat the transactions of a whole list.
 func (d *dueMail) add(m storage.OutgoingMessage, to storage.OutgoingRecipient) {
-	if len(d.messages) == 0 || d.messages[len(d.messages)-1].Number != m.Number {
+	if len(d.messages) == 0 || d.route.isSplit() || d.messages[len(d.messages)-1].Number != m.Number {
 		m.Recipients = nil
 		d.messages = append(d.messages, m)
 	}

@@ -1,6 +1,7 @@
 package outbound
 
 import (
+	"strings"
 	"sync"
 	"time"
 
@@ -21,7 +22,7 @@ type routeFailure struct {
 
 // note records the result of an attempt, and the time of the next one.
 func (f *routeFailures) note(key routeKey, r storage.AttemptResult, retry time.Time) {
-	if key == "" || r.End == storage.NotBegun || r.Reply == overLimitReply {
+	if key == "" || r.End == storage.NotBegun || r.Reply == overLimitReply || r.Reply == onHold.text {
 		return
 	}
 	f.mu.Lock()
@@ -30,7 +31,7 @@ func (f *routeFailures) note(key routeKey, r storage.AttemptResult, retry time.T
 		f.byName = make(map[string]routeFailure)
 	}
 	delete(f.byName, key.name())
-	if r.End == storage.PutOff {
+	if r.End == storage.PutOff && !strings.HasPrefix(r.Reply, keptPrefix) {
 		f.byName[key.name()] = routeFailure{key, r.Reply, retry.Add(time.Minute)}
 	}
 }

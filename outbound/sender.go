@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -338,6 +339,8 @@ func (s *sender) retryDelay(m *storage.OutgoingMessage, to storage.OutgoingRecip
 	switch {
 	case to.Reply == overLimitReply:
 		return min(time.Duration(to.Tries)*overLimitDelay, maxOverLimitDelay)
+	case strings.HasPrefix(to.Reply, keptPrefix):
+		return min(backoff(to.Tries), memberRetryDelay)
 	case (to.Forward.Member != 0 || to.Awaits() != 0 || to.Reply == mailboxFullReply) && to.Tries > quickMemberRetries:
 		return memberRetryDelay
 	case s.cfg.Local(to.Domain):

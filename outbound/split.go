@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"regexp"
 	"strings"
 	"time"
 
@@ -23,6 +24,9 @@ const (
 	routedField = "X-Covey-Routed-To"
 	// maxLoopHeader is how many bytes of a header are searched for routedField.
 	maxLoopHeader = 64 << 10
+	// keptPrefix precedes the reply if the old server has rejected a copy as unwanted, which is no
+	// failure of the route.
+	keptPrefix = "kept until the account has moved: "
 )
 
 var errSplitLoop = errors.New("4.4.6 mail loop: the old server relays this account's mail back, although it has not moved")
@@ -34,9 +38,7 @@ func (w *worker) sendToOldServer(j job) (results []storage.AttemptResult) {
 		return w.s.failAll(j, j.Message.Recipients, failure{text: onHold.text})
 	}
 	for _, to := range j.Message.Recipients {
-		if base, _ := parseStoredAddress(to.Forward.Via).Key().Base(); base.String() == to.Address {
-			to.Address = to.Forward.Via // keeps +detail
-		}
+		to.Address = oldServerAddress(to.Addressee)
 		if isSpam(to) {
 			to.Notify = storage.NotifyNever
 		}
@@ -45,13 +47,26 @@ func (w *worker) sendToOldServer(j job) (results []storage.AttemptResult) {
 	return results
 }
 
+// oldServerAddress returns the account's address, with the sender's +detail if that is harmless. The old
+// server trusts this cluster, and might relay to a host that follows % or @, or precedes !.
+func oldServerAddress(to storage.Addressee) string {
+	via := parseStoredAddress(to.Forward.Via)
+	base, detail := via.Base()
+	if base.Key().String() != to.Address || !plainDetail.MatchString(detail) {
+		return to.Address
+	}
+	return to.Forward.Via
+}
+
+var plainDetail = regexp.MustCompile(`^[\w+=-]+(\.[\w+=-]+)*$`)
+
 func isSpam(to storage.OutgoingRecipient) bool {
 	return inbound.ReadReport([]byte(to.Forward.Fields)).Decision.Spam
 }
 
 // mayBounce reports whether the sender is told that the old server has rejected a copy.
 func mayBounce(m *storage.OutgoingMessage, to storage.OutgoingRecipient) bool {
-	return m.Sender != "" && to.Forward.Sender != storage.SenderUnverified && !isSpam(to)
+	return m.Sender != "" && to.Notify != storage.NotifyNever && to.Forward.Sender != storage.SenderUnverified && !isSpam(to)
 }
 
 // openSplit reads a copy for the old server. It may return errSplitLoop.

@@ -20,7 +20,10 @@ import (
 // MaxBytes limits the size of a table, and the total size of the files that it includes.
 const MaxBytes = 32 << 20
 
-const maxLines = 500_000
+const (
+	maxLines   = 500_000
+	maxTargets = 2_000_000 // a target takes far more memory than its text, and includes multiply it
+)
 
 // A Format is the syntax of a table.
 type Format string
@@ -142,6 +145,7 @@ type parser struct {
 	Options
 	including     []string // the chain of files that are being included
 	includedBytes int
+	targets       int // in all entries so far
 }
 
 var errNoDomain = errors.New("specify the domain of such names with --domain")

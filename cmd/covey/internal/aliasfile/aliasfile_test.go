@@ -62,27 +62,36 @@ func TestAccepted(t *testing.T) {
 
 func TestRejected(t *testing.T) {
 	for text, want := range map[string]string{
-		`a: b, "|/bin/prog -x, y"`:          "is a pipe",
-		"a: /var/log/a":                     "is a file",
-		"a: /dev/null":                      "discard",
-		`a: "b`:                             "unbalanced",
-		"a: b\n c: d":                       "remove the space",
-		"a: b\nc d\ne: f":                   "name: targets",
-		"a: @x.org":                         "no name",
-		"a: :include:loop":                  "includes itself",
-		"a: :include:pipe":                  "pipe, line 2",
-		"a: :include:none":                  "cannot read",
-		"a@x.org error:nouser 550 Gone :-(": "return an error",
-		"@x.org new+%2@y.net":               "cannot rewrite",
-		"/^a.*@x.org$/ b":                   "regular expressions",
-		"\x00\x00\x06\x15a":                 "not a text file",
-		"address,targets\na@x.org,b@x.org,c@x.org":           "more cells",
+		`a: b, "|/bin/prog -x, y"`:                 "is a pipe",
+		"a: /var/log/a":                            "is a file",
+		"a: b@y.net.REDIRECT":                      "remove .REDIRECT",
+		"a: /dev/null":                             "discard",
+		`a: "b`:                                    "unbalanced",
+		"a: b\n c: d":                              "remove the space",
+		"a: b\nc d\ne: f":                          "name: targets",
+		"a: @x.org":                                "no name",
+		"a: :include:loop":                         "includes itself",
+		"a: :include:pipe":                         "pipe, line 2",
+		"a: :include:none":                         "cannot read",
+		"a@x.org error:nouser 550 Gone :-(":        "return an error",
+		"@x.org new+%2@y.net":                      "cannot rewrite",
+		"/^a.*@x.org$/ b":                          "regular expressions",
+		"\x00\x00\x06\x15a":                        "not a text file",
+		"address,targets\na@x.org,b@x.org,c@x.org": "more cells",
 		"address,targets\n#a@x.org,b@x.org\nc@x.org,b@x.org": "comment or an address",
 		"address,targets,list\na@x.org,b@x.org,maybe":        "true or false",
 	} {
 		if got, err := summary(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %q, %v; want an error with %q", text, got, err, want)
 		}
+	}
+}
+
+func TestIncludedTargetsAreLimited(t *testing.T) {
+	p := parser{Options: options(Aliases), targets: maxTargets - 2}
+	var e Entry
+	if err := p.parseAlias(&e, "a: :include:staff"); err == nil || len(e.Targets) != 2 {
+		t.Errorf("got %v, %v; want an error after two targets", e.Targets, err)
 	}
 }
 

@@ -69,6 +69,10 @@ func (p *parser) addTarget(e *Entry, text string) error {
 		return fmt.Errorf("%.80q is a file, and Covey does not deliver to files; use an account", text)
 	case starts("error:"), starts(":fail:"), starts(":defer:"):
 		return errors.New("an alias cannot return an error; Covey rejects unknown addresses unless their domain has a catch-all")
+	case strings.Contains(text, "@") && strings.HasSuffix(strings.ToUpper(text), ".REDIRECT"): // sendmail's FEATURE(redirect)
+		return errors.New("an alias cannot tell senders a new address; remove .REDIRECT to forward the mail")
+	case p.targets == maxTargets:
+		return fmt.Errorf("the table has more than %d targets; split it", maxTargets)
 	case strings.HasSuffix(text, ":"):
 		return fmt.Errorf("%.80q is not a target; if it starts a new entry, remove the space before it", text)
 	}
@@ -81,6 +85,7 @@ func (p *parser) addTarget(e *Entry, text string) error {
 	} else if to.Local == "" {
 		err = fmt.Errorf("%.80q has no name before the @", text)
 	}
+	p.targets++
 	e.Targets = append(e.Targets, to)
 	return err
 }

@@ -64,6 +64,9 @@ func TestHostMailReachesRecipientsOrPostmaster(t *testing.T) {
 	if _, err := try(t, n, ops.HostMailEnable, admin.Name{Name: "bob@example.org"}); !errors.Is(err, covey.Exists) {
 		t.Errorf("with a person's account: %v", err)
 	}
+	if _, err := try(t, n, ops.HostMailEnable, admin.Name{Name: "Postmaster@example.org"}); err == nil || !strings.Contains(err.Error(), "choose a new address") {
+		t.Errorf("with the postmaster: %v", err)
+	}
 	call(t, n, ops.HostMailDisable, admin.Empty{})
 	if _, err := drop.ReadSettings(dir); !errors.Is(err, drop.ErrDisabled) {
 		t.Errorf("after disabling: %v", err)
@@ -97,9 +100,14 @@ func TestHostMailIsSentOnceAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	n, cfg := withHostMail(t)
 	call(t, n, ops.AliasAdd, admin.Alias{Address: "postmaster@example.org", Targets: []string{"alice@example.org"}, MembersOnly: new(true)})
-	dropMessage(t, cfg.Node.Drop, "bob", "nobody@example.org")
+	path := dropMessage(t, cfg.Node.Drop, "bob", "nobody@example.org")
 	waitForFiles(t, cfg.Node.Drop, "*.deferred", 1)
 	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	// A crash before the rename would have left the file under its first name.
+	deferred, _ := filepath.Glob(cfg.Node.Drop + "/*.deferred")
+	if err := os.Rename(deferred[0], path); err != nil {
 		t.Fatal(err)
 	}
 	n = run(t, cfg)

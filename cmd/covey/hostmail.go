@@ -67,7 +67,9 @@ func (c *initCmd) completeHostmail(q questioner, data string) error {
 	}
 	addr, err := mail.ParseAddress(c.Hostmail)
 	domain, _ := mail.ParseDomain(string(c.Domain))
-	if err != nil || addr.Domain != domain || strings.EqualFold(c.Hostmail, c.Account) {
+	first, _, _ := strings.Cut(c.Account, "@")
+	taken := strings.EqualFold(addr.Local, first) || strings.EqualFold(addr.Local, "postmaster")
+	if err != nil || addr.Domain != domain || taken {
 		return fmt.Errorf("--hostmail: %q is not a new address in %s", c.Hostmail, c.Domain)
 	}
 	return nil

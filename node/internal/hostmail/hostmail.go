@@ -53,6 +53,9 @@ func (s *Service) Enable(ctx context.Context, address string) (admin.HostMail, e
 	if err != nil {
 		return admin.HostMail{}, err
 	}
+	if addr.Key().Local == "postmaster" {
+		return admin.HostMail{}, covey.Errorf(covey.Invalid, "%s receives the bounces of host mail, so a person must read it: choose a new address", addr)
+	}
 	dir := s.cfg.Pickup.Dir()
 	if dir != "" {
 		if err := drop.Prepare(dir); err != nil {
@@ -97,7 +100,7 @@ func (s *Service) create(ctx context.Context, addr covey.Address) (directory.Cre
 		return directory.Credentials{}, err
 	}
 	if err := dir.SetForwarding(ctx, addr, directory.Forwarding{To: to}); err != nil {
-		return directory.Credentials{}, err
+		return directory.Credentials{}, fmt.Errorf("%s was created, but cannot forward its bounces to the postmaster: %w", addr, err)
 	}
 	return dir.Credentials(ctx, addr)
 }

@@ -2,6 +2,7 @@ package pickup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,9 @@ type attempt struct {
 	cfg      *Config
 	file     *file
 	rules    unattended.Rules
-	failed   []error // for each of the file's recipients
+	failed   []error // for each of the file's recipients, why it bounces
+	deferred error   // why a recipient has to wait
+	limited  error   // if set, a sending limit makes all external recipients wait
 	receipts []delivery.Receipt
 }
 
@@ -48,35 +51,56 @@ func newAttempt(cfg *Config, f *file, account directory.Account) *attempt {
 func (a *attempt) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	list := &submission.Recipients{Resolver: a.cfg.Delivery, User: &a.rules.Account, Max: drop.MaxRecipients}
+	var from covey.Address
+	var err error
 	if a.file.Sender != drop.NullSender {
-		from, err := a.rules.Sender(ctx, a.file.Sender)
-		if err != nil {
+		if from, err = a.rules.Sender(ctx, a.file.Sender); err != nil {
 			return err
 		}
-		list.From = from
 	}
-	positions, err := a.resolve(ctx, list)
+	err = a.sendPending(ctx, from)
+	if errors.Is(err, covey.Limit) { // local recipients need not wait for it
+		a.limited = err
+		err = a.sendPending(ctx, from)
+	}
 	if err != nil {
 		return err
 	}
-	if len(list.List) > 0 {
-		outcomes, err := a.send(ctx, list)
-		if err != nil {
-			outcomes = slices.Repeat([]error{err}, len(list.List))
-		}
-		if i := slices.IndexFunc(outcomes, a.retries); i >= 0 {
-			return outcomes[i]
-		}
-		for i, position := range positions {
-			a.failed[i] = outcomes[position]
-		}
+	if err := a.bounce(ctx, from); err != nil {
+		return fmt.Errorf("send a bounce to %s: %w", a.rules.Postmaster(), err)
 	}
-	return a.bounce(ctx, list.From)
+	a.finishFailed(from)
+	return a.deferred
 }
 
-// retries reports whether the file stays after an error. Only a limit expires, because a message can
-// have more recipients than it will ever allow.
+// sendPending sends the message in one transaction to the recipients that can get it now. An error
+// means that the whole transaction must be repeated.
+func (a *attempt) sendPending(ctx context.Context, from covey.Address) error {
+	clear(a.failed)
+	a.deferred = nil
+	list := &submission.Recipients{Resolver: a.cfg.Delivery, User: &a.rules.Account, From: from, Max: drop.MaxRecipients}
+	positions, err := a.resolve(ctx, list)
+	if err != nil || len(list.List) == 0 {
+		return err
+	}
+	outcomes, err := a.send(ctx, list)
+	if err != nil {
+		outcomes = slices.Repeat([]error{err}, len(list.List))
+	}
+	if i := slices.IndexFunc(outcomes, a.retries); i >= 0 {
+		return outcomes[i]
+	}
+	for i, position := range positions {
+		a.failed[i] = outcomes[position]
+		if a.failed[i] == nil {
+			a.file.markDone(i)
+		}
+	}
+	return nil
+}
+
+// retries reports whether the file stays after an error. A limit may last forever, so it
+// expires. An outage does not, because a node that was down for a week must still send its backlog.
 func (a *attempt) retries(err error) bool {
 	if errors.Is(err, covey.Limit) {
 		return time.Since(a.file.written) < outbound.Lifetime
@@ -84,14 +108,45 @@ func (a *attempt) retries(err error) bool {
 	return err != nil && covey.KindOf(err).Temporary()
 }
 
-// resolve adds the file's recipients to list, and returns the positions of those that have not failed.
+// cutsBatchShort reports whether err ends a list before it has a full hour's external recipients. Such
+// a list must wait: its length depends on other mail, and a resend needs the same external recipients.
+func (a *attempt) cutsBatchShort(err error, list []delivery.Recipient) bool {
+	var hourly *delivery.AllowanceError
+	if !errors.As(err, &hourly) {
+		return false
+	}
+	external := 0
+	for i := range list {
+		if !a.rules.Local(list[i].Address.Domain) {
+			external++
+		}
+	}
+	return external < hourly.Most
+}
+
+func (a *attempt) add(ctx context.Context, list *submission.Recipients, address string) (int, error) {
+	to, _, err := a.rules.Address(address)
+	if err == nil && a.limited != nil && !a.rules.Local(to.Domain) {
+		return 0, a.limited
+	}
+	return a.rules.AddRecipient(ctx, list, address)
+}
+
+// resolve adds the recipients that can get the message now to list, and returns their positions.
 func (a *attempt) resolve(ctx context.Context, list *submission.Recipients) (map[int]int, error) {
 	positions := make(map[int]int)
 	for i, to := range a.file.Recipients {
+		if a.file.isDone(i) {
+			continue
+		}
 		count := len(list.List)
-		position, err := a.rules.AddRecipient(ctx, list, to.Address)
+		position, err := a.add(ctx, list, to.Address)
 		if a.retries(err) {
-			return nil, err
+			if a.limited == nil && a.cutsBatchShort(err, list.List) {
+				return nil, err
+			}
+			a.deferred = cmp.Or(a.deferred, err)
+			continue
 		}
 		if err != nil {
 			a.failed[i] = err
@@ -169,7 +224,18 @@ func (a *attempt) deliver(ctx context.Context, e delivery.Envelope, text io.Read
 	return r.Outcomes, nil
 }
 
-// bounce logs the recipients that have failed, and reports them to the postmaster.
+// finishFailed logs the recipients that have bounced, and marks them as done.
+func (a *attempt) finishFailed(from covey.Address) {
+	f := a.file
+	for i, cause := range a.failed {
+		if cause != nil {
+			a.cfg.Logger.Info("recipient refused", "txn", f.id, "listener", "sendmail", "from", from.String(), "to", f.Recipients[i].Address, "code", 550, "reason", cause.Error())
+			f.markDone(i)
+		}
+	}
+}
+
+// bounce reports the recipients that have failed to the postmaster.
 func (a *attempt) bounce(ctx context.Context, from covey.Address) error {
 	f := a.file
 	m := report.Message{
@@ -181,7 +247,6 @@ func (a *attempt) bounce(ctx context.Context, from covey.Address) error {
 		if cause == nil {
 			continue
 		}
-		a.cfg.Logger.Info("recipient refused", "txn", f.id, "listener", "sendmail", "from", from.String(), "to", to.Address, "code", 550, "reason", cause.Error())
 		if to.Notify == 0 || to.Notify&drop.NotifyFailure != 0 {
 			m.Recipients = append(m.Recipients, a.failure(to, cause))
 		}

@@ -10,9 +10,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -30,13 +28,11 @@ const (
 	workers      = 4 // so that one slow message does not stop the others
 )
 
-var validID = regexp.MustCompile(`^[\w-]{1,64}$`)
-
 // A file is an open message file.
 type file struct {
 	*os.File
 	drop.Envelope
-	id           string
+	name
 	uid          uint32
 	written      time.Time
 	offset, size int64 // of the message when the file was opened; its owner may still be writing
@@ -72,16 +68,12 @@ func openRegular(path string) (*os.File, fs.FileInfo, error) {
 	return f, info, nil
 }
 
-func openMessage(path string) (*file, error) {
-	id := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
-	if !validID.MatchString(id) {
-		return nil, fmt.Errorf("%w: malformed file name", drop.ErrInvalid)
-	}
+func openMessage(path string, n name) (*file, error) {
 	opened, info, err := openRegular(path)
 	if err != nil {
 		return nil, err
 	}
-	f := &file{File: opened, id: id, uid: info.Sys().(*syscall.Stat_t).Uid, written: info.ModTime().UTC()}
+	f := &file{File: opened, name: n, uid: info.Sys().(*syscall.Stat_t).Uid, written: info.ModTime().UTC()}
 	f.Envelope, f.offset, err = drop.Parse(io.LimitReader(f, info.Size()))
 	if err != nil {
 		f.Close()
@@ -129,16 +121,29 @@ func (s *Service) sendAll(ctx context.Context, suffix string) {
 		slots <- struct{}{}
 		sending.Go(func() {
 			defer func() { <-slots }()
-			if err := s.sendFile(ctx, path); err != nil && ctx.Err() == nil {
-				s.setAside(path, err)
-			}
+			s.process(ctx, path)
 		})
 	}
 }
 
-// sendFile delivers or bounces a message, and deletes its file.
-func (s *Service) sendFile(ctx context.Context, path string) error {
-	f, err := openMessage(path)
+// process makes one attempt for a file, and sets the file aside if it has to stay.
+func (s *Service) process(ctx context.Context, path string) {
+	n, err := parseName(filepath.Base(path))
+	if err == nil {
+		err = s.sendFile(ctx, path, n)
+	}
+	switch {
+	case errors.Is(err, drop.ErrInvalid):
+		s.setAside(path, rand.Text()+badSuffix, err)
+	case err != nil:
+		s.setLastErr(err)
+		s.setAside(path, n.deferred(), err)
+	}
+}
+
+// sendFile delivers or bounces a message, and deletes its file. It records its progress in n.
+func (s *Service) sendFile(ctx context.Context, path string, n name) error {
+	f, err := openMessage(path, n)
 	if errors.Is(err, fs.ErrNotExist) { // its owner has taken it back
 		return nil
 	}
@@ -169,22 +174,28 @@ func (s *Service) sendFile(ctx context.Context, path string) error {
 }
 
 // setAside renames a file that could not be sent, so that it does not delay new mail.
-func (s *Service) setAside(path string, cause error) {
-	bad := errors.Is(cause, drop.ErrInvalid)
-	next := strings.TrimSuffix(path, filepath.Ext(path)) + deferredSuffix
-	if !bad {
-		s.mu.Lock()
-		s.lastErr = cause
-		s.mu.Unlock()
-		if next == path {
-			return
-		}
+func (s *Service) setAside(path, newName string, cause error) {
+	next := filepath.Join(s.cfg.Dir, newName)
+	if next == path {
+		return
 	}
-	if _, err := os.Lstat(next); bad || err == nil { // never replace another user's message
+	if _, err := os.Lstat(next); err == nil { // never replace another user's message
 		next = filepath.Join(s.cfg.Dir, rand.Text()+badSuffix)
 	}
-	err := errors.Join(cause, os.Rename(path, next))
-	s.cfg.Logger.Warn("host mail not sent", "file", next, "err", err)
+	err := os.Rename(path, next)
+	if err == nil {
+		s.cfg.Logger.Warn("host mail not sent", "file", next, "err", cause)
+		err = durable.OS().SyncDir(s.cfg.Dir)
+	}
+	if err != nil {
+		s.setLastErr(err) // not logged, because it would repeat with every attempt
+	}
+}
+
+func (s *Service) setLastErr(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lastErr = err
 }
 
 // removeAbandoned deletes a temporary file unless its writer is still running.

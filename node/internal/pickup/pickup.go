@@ -6,10 +6,12 @@
 //
 // The state of a file is in its name, so memory use does not grow with the backlog. Besides the
 // suffixes of package drop, there are ".deferred" for a message that is retried, and ".bad" for
-// anything that is not a message.
+// anything that is not a message. The name of a deferred file also records which recipients are done,
+// so that one who has to wait neither delays the others nor makes them get the message again.
 package pickup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +20,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
@@ -120,7 +124,17 @@ func (s *Service) retryDeferred(ctx context.Context) {
 	}
 }
 
-func (s *Service) maySend() bool { return s.locked() && s.cfg.Ready() == nil }
+func (s *Service) maySend() bool {
+	return s.locked() && s.cfg.Ready() == nil && s.checkWritable() == nil
+}
+
+// checkWritable detects a read-only mount, whose files would be sent again and again.
+func (s *Service) checkWritable() error {
+	if err := unix.Access(s.cfg.Dir, unix.W_OK); err != nil {
+		return fmt.Errorf("write to %s: %w", s.cfg.Dir, err)
+	}
+	return nil
+}
 
 func (s *Service) locked() bool {
 	s.mu.Lock()
@@ -140,7 +154,7 @@ func (s *Service) Publish() {
 	if h.Enabled { // even if the account cannot send now, because the callers never retry
 		settings.Address = h.Address
 	}
-	s.dirErr = s.lockDir()
+	s.dirErr = cmp.Or(s.lockDir(), s.checkWritable())
 	if s.dirErr == nil {
 		s.dirErr = drop.Publish(s.cfg.Dir, settings)
 	}

@@ -29,7 +29,7 @@ func (sendmailCmd) Help() string {
 		"-f or -r sets the sender, and -F the name for a missing From; -N, -R and -V set DSN options; -v prints the ID; " +
 		"-bs speaks SMTP on standard input and output; -bp (mailq) lists the queue; -bi (newaliases) prints advice. " +
 		"-B and other -o options are ignored. Exit codes: 0 stored, 64 usage error, 65 invalid or too large, " +
-		"69 queue unavailable, 74 I/O error, 75 disk full, 77 permission denied, 78 host mail not enabled."
+		"69 queue unavailable, 73 disk full, 74 I/O error, 77 permission denied, 78 host mail not enabled."
 }
 
 // commandArgs returns the arguments in argv, preceded by those that the program's name stands for.

@@ -132,7 +132,8 @@ func (h mailHost) checkDropped(t *testing.T) {
 		h.must(t, "nobody", "! "+attempt)
 	}
 	h.exits(t, 77, "ann", "mailq")
-	h.exits(t, 75, "ann", "yes | head -c 2000000 | /usr/sbin/sendmail alice") // more than the disk holds
+	h.exits(t, 73, "ann", "yes | head -c 2000000 | /usr/sbin/sendmail alice") // more than the disk holds
+	h.exits(t, 1, "ann", `php -r 'exit(mail("alice", "test", str_repeat("y\n", 1000000)) ? 0 : 1);'`)
 	if got := h.must(t, "covey", "ls /var/spool/covey/*.*"); got != files {
 		t.Errorf("got files\n%swant\n%s", got, files)
 	}

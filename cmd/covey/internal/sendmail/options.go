@@ -20,8 +20,8 @@ const (
 
 // Options that set does not mention are accepted and ignored.
 const (
-	plainOptions = "GIUimntv"
-	valueOptions = "ABFLNORVbefhor"
+	plainOptions = "GIUcimntvx"
+	valueOptions = "ABFLNORVbefhopr"
 )
 
 type options struct {

@@ -18,13 +18,14 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 )
 
-// Exit codes from sysexits.h.
+// Exit codes from sysexits.h. EX_TEMPFAIL is never used, because PHP takes it to mean that the message
+// was queued, and reports success.
 const (
 	exitUsage       = 64
 	exitDataErr     = 65
 	exitUnavailable = 69
+	exitCantCreate  = 73
 	exitIOErr       = 74
-	exitTempFail    = 75
 	exitNoPerm      = 77
 	exitConfig      = 78
 )
@@ -120,7 +121,7 @@ func (c Invocation) explain(err error) (code int, text string) {
 	case errors.Is(err, drop.ErrInvalid), errors.Is(err, drop.ErrTooLarge):
 		return exitDataErr, text
 	case durable.IsFull(err):
-		return exitTempFail, "the message was not stored: " + text
+		return exitCantCreate, "the message was not stored: " + text
 	case denied, errors.Is(err, syscall.EROFS):
 		return exitNoPerm, fmt.Sprintf("%s; a sandboxed service needs write access to %s", text, c.Dir)
 	}

@@ -74,6 +74,7 @@ func TestEnvelope(t *testing.T) {
 		{"-FCronDaemon -i -odi -oem -oi -t -f root", "To: a", envelope("root", "a")},
 		{"-i -m -f s@x -- -a@x", "", envelope("s@x", "-a@x")},
 		{"-oem -oi -N failure,delay -R hdrs -Vid -- a", "", dsn},
+		{"-c -x -p UUCP:host a", "", envelope("", "a")},
 		{"-f  a", "", envelope("<>", "a")},
 		{"-bm a -r<>", "", envelope("<>", "a")},
 		{"-tifs@x a d", "To: a\ncc: b,\n\tc\nBCC : e", envelope("s@x", "a", "d", "b", "c", "e")},

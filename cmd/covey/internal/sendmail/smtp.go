@@ -204,7 +204,7 @@ func (s *session) failure(err error) string {
 		return "552 5.3.4 " + text
 	case code == exitDataErr:
 		return "554 5.6.0 " + text
-	case code == exitTempFail:
+	case code == exitCantCreate:
 		return "452 4.3.1 " + text
 	}
 	return "451 4.3.0 " + text

@@ -307,7 +307,7 @@ func (s *session) startTLS(arg string) *smtp.SMTPError {
 		return replyTLSTwice
 	case !s.c.offersTLS():
 		return replyNoTLS
-	case s.tx != nil || s.user != nil:
+	case s.tx != nil, s.user != nil && s.device == nil:
 		return replyTLSNotNow
 	}
 	s.c.reply(replyTLSReady)

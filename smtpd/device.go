@@ -66,8 +66,11 @@ func (s *session) deviceSender(arg string) (string, *smtp.SMTPError) {
 
 // qualify returns the argument of RCPT with a domain for a bare name such as root.
 func (d *device) qualify(arg string) string {
+	if d == nil {
+		return arg
+	}
 	path, params, ok := cutPath(arg, "TO:")
-	if d == nil || !ok || strings.Contains(path, "@") {
+	if !ok || strings.Contains(path, "@") {
 		return arg
 	}
 	return "TO:<" + path + "@localhost> " + params

@@ -2,6 +2,7 @@ package smtpd
 
 import (
 	"bytes"
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -46,15 +47,26 @@ func (s *session) checkRelayed(start []byte) {
 	if checker == nil || tx.route.Kind == routing.Split && checker.Trusts(relay) {
 		return
 	}
+	client, helo := s.relayedClient(table, start)
+	tx.checks = checker.Begin(s.c.ctx, inbound.Envelope{ID: tx.id, Client: client, Helo: helo, From: tx.from, TLS: s.c.secure, Relayed: true})
+}
+
+// relayedClient returns the client to check in place of the relay, or zero values if it is unknown.
+func (s *session) relayedClient(table *routing.Table, start []byte) (client netip.Addr, helo string) {
+	relay := s.c.raw.Remote()
 	origin := received.Find(start, func(a netip.Addr) bool {
 		_, listed := table.ForRelay(a)
 		return listed
 	})
-	helo, _ := parseHello(origin.Helo)
-	if origin.Internal && origin.Client.IsValid() { // SPF lists the server, not the places where its users log in
-		origin.Client, helo = relay, s.helo
+	helo, _ = parseHello(origin.Helo)
+	isRelay := func(a netip.Addr) bool { return a == relay }
+	switch {
+	case origin.Internal && (origin.Client.IsValid() || received.Find(start, isRelay).Internal):
+		return relay, s.helo // SPF lists the server, not the places where its users log in
+	case origin.ViaCovey && s.canPassDMARC(cmp.Or(s.tx.from.Domain, helo), nil):
+		return netip.Addr{}, "" // a forgery that we sent to an old server would return with an SPF pass
 	}
-	tx.checks = checker.Begin(s.c.ctx, inbound.Envelope{ID: tx.id, Client: origin.Client, Helo: helo, From: tx.from, TLS: s.c.secure, Relayed: true})
+	return origin.Client, helo
 }
 
 // colleagueVerdict returns a verdict if the client is the old server of the author's domain, and the message
@@ -65,11 +77,15 @@ func (s *session) colleagueVerdict(table *routing.Table, start []byte) *inbound.
 	if err != nil || len(o.from) != 1 || !bytes.HasPrefix(body, []byte("\r\n")) {
 		return nil
 	}
-	route, _ := table.ForDomain(routing.Split, o.from[0].Domain)
+	routeOf := func(a covey.Address) routing.Route {
+		route, _ := table.ForDomain(routing.Split, cmp.Or(s.c.srv.svc.Routes.AliasOf(a.Domain), a.Domain))
+		return route
+	}
+	route := routeOf(o.from[0])
 	if !route.HasClient(s.c.raw.Remote()) || !received.Find(start, route.HasClient).Internal {
 		return nil
 	}
-	otherDomain := func(a covey.Address) bool { return !a.IsZero() && a.Domain != o.from[0].Domain }
+	otherDomain := func(a covey.Address) bool { return !a.IsZero() && !routeOf(a).HasClient(s.c.raw.Remote()) }
 	if slices.ContainsFunc(append(o.sender, s.tx.from), otherDomain) {
 		return nil
 	}

@@ -200,7 +200,7 @@ func denied(st stage, k Kind) *smtp.SMTPError {
 	switch {
 	case st == atAuth:
 		return newReply(535, 5, 7, 8, "Invalid username or password")
-	case st == atRcpt && k.isSubmission():
+	case st == atRcpt && (k.isSubmission() || k == Devices):
 		return newReply(550, 5, 7, 1, "This server does not send mail to other domains")
 	case st == atRcpt:
 		return newReply(550, 5, 7, 1, "Relaying denied")

@@ -37,7 +37,7 @@ func (s *session) check(start []byte, data io.Reader) (io.Reader, verdictFunc) {
 		if s.c.srv.svc.Inbound == nil || lacksHeader(start) {
 			return data, nil
 		}
-		if tx.verdict = cmp.Or(tx.verdict, s.c.srv.svc.Inbound.Upstream(start)); tx.verdict == nil {
+		if tx.verdict = cmp.Or(s.c.srv.svc.Inbound.Upstream(start), tx.verdict); tx.verdict == nil {
 			return data, nil
 		}
 		return data, func(context.Context) (*inbound.Verdict, error) { return tx.verdict, nil }

@@ -214,7 +214,7 @@ func requestHeader(e *inbound.Envelope, reverse inbound.IPRev) http.Header {
 			return r
 		}, value))
 	}
-	if e.Client.IsValid() {
+	if e.Client.IsValid() { // otherwise rspamd tries the first Received field
 		add("IP", e.Client.String())
 		// rspamd before 3.10 does not look the name up, and adds points if it has none. An address in
 		// brackets is how an MTA says that the client has no confirmed name.

@@ -18,48 +18,88 @@ const (
 	maxHelo = 255 // bytes
 )
 
+// layouts match the fields that name a client. The first match decides.
+var layouts = [...]*regexp.Regexp{
+	// qmail and its variants. The address is optional, so that no later layout takes the HELO name for it.
+	regexp.MustCompile(`^from \S+ \((?i:HELO|EHLO) (?P<helo>\S*)\)(?: \((?:\S*@)?\[?` + address + `\]?\))?`),
+	// Exim, with and without reverse DNS. It omits a HELO name that is the client's name or address.
+	regexp.MustCompile(`^from \S+ \(\[` + address + `\](?::\d+)? helo=(?P<helo>[^\s()]+)`),
+	regexp.MustCompile(`^from \[` + address + `\] \((?:port=\d+ )?helo=(?P<helo>[^\s()]+)[ )](?:ident=| by )`),
+	regexp.MustCompile(`^from (?P<helo>\[` + address + `\]) (?:\(port=|\(ident=|by )[^\[]*\(Exim `),
+	// Postfix, sendmail, OpenSMTPD and Covey
+	regexp.MustCompile(`^from (?P<helo>\S+) \((?:[^\s()=]+[ @])?\[` + address + `\]`),
+	// Exchange, and qmail if the HELO name is the client's name
+	regexp.MustCompile(`^from (?P<helo>\S+) \((?:[^\s()=]*@)?` + address + `\) `),
+}
+
+// localLayout matches the fields for a step within a host. A missing "from" is not enough, because some
+// servers hide their clients.
+var localLayout = regexp.MustCompile(`^(?:` + strings.Join([]string{
+	`by \S+ \([^()]+, from userid \d+\)`,
+	`by \S+ \(Postfix\) id `,
+	`\(qmail \d+ invoked`,
+	`\(from \S+@localhost\) `,                            // sendmail
+	`from localhost \((?:localhost|\S+ \[local\])\) by `, // sendmail's bounces, and OpenSMTPD
+	`from \S+ (?:\(helo=\S+\) )?by \S+ with local[ -]`,   // Exim
+}, "|") + `)`)
+
 var (
-	layouts = [...]*regexp.Regexp{
-		// qmail
-		regexp.MustCompile(`^from \S+ \(HELO (?P<helo>\S*)\) \((?:\S+@)?\[?` + address + `\]?\) by `),
-		// Exim, with and without reverse DNS
-		regexp.MustCompile(`^from \S+ \(\[` + address + `\](?::\d+)? helo=(?P<helo>[^\s()]+)`),
-		regexp.MustCompile(`^from \[` + address + `\] \((?:port=\d+ )?helo=(?P<helo>[^\s()]+)`),
-		// Postfix, sendmail, OpenSMTPD and Covey
-		regexp.MustCompile(`^from (?P<helo>\S+) \((?:[^\s()=]+ )?\[` + address + `\]`),
-		// Exchange
-		regexp.MustCompile(`^from (?P<helo>\S+) \(` + address + `\) by `),
-	}
-	// localLayout matches the fields of Postfix, qmail, sendmail and Exim for a step within a host.
-	localLayout = regexp.MustCompile(`^(?:by |\(qmail |\(from \S+@localhost\) |from \S+ by \S+ with local )`)
-	comment     = regexp.MustCompile(`\((?:[^()]|\([^()]*\))*\)`)
-	afterLogin  = regexp.MustCompile(`(?i)^(?:E|UTF8)SMTPS?A;?$`) // RFC 3848
+	comment       = regexp.MustCompile(`\((?:[^()]|\([^()]*\))*\)`)
+	afterLogin    = regexp.MustCompile(`(?i)^(?:(?:E|UTF8)SMTPS?A|mapi);?$`) // RFC 3848, and Exchange
+	sendmailLogin = regexp.MustCompile(`\) \(authenticated(?: bits=\d+)?\) by `)
 )
 
 // An Origin is where a message entered the listed relays. It is zero if a field cannot be read.
 type Origin struct {
 	Client   netip.Addr
 	Helo     string
-	Internal bool // the message was written on a relay, or its client had logged in
+	Internal bool // the message was written on a relay, or by a client that had logged in
+
+	// ViaCovey means that the client claims to be a Covey node that received the message without a login.
+	// Anyone can claim that, so it must only reduce trust.
+	ViaCovey bool
 }
 
 // Find reads the Received fields from the top, up to the first client that is not listed. That client
 // wrote the rest. Loopback counts as listed, because a relay's content filter connects from there.
+// The header may be truncated.
 func Find(header []byte, listed func(netip.Addr) bool) Origin {
-	for name, field := range rawheader.Fields(header) {
-		if !strings.EqualFold(name, "Received") {
-			continue
-		}
-		value := rawheader.Value(field)
-		if localLayout.MatchString(value) {
-			continue
-		}
+	hops, complete := networkHops(header)
+	for i, value := range hops {
 		o := parse(value)
-		if !o.Client.IsValid() || !o.Client.IsLoopback() && !listed(o.Client) {
+		if !o.Client.IsValid() {
+			return Origin{}
+		}
+		if o.Client.IsLoopback() || listed(o.Client) {
+			continue
+		}
+		earlier := hops[i+1:]
+		if len(earlier) > 0 { // a server that logs in to pass on a message is not its author
+			o.ViaCovey = strings.Contains(earlier[0], " (Covey) with ") && !loggedIn(earlier[0])
 			return o
 		}
+		o.Internal = complete && loggedIn(value)
+		return o
 	}
-	return Origin{Internal: true}
+	return Origin{Internal: complete}
+}
+
+// networkHops returns the values of the Received fields, without the steps within a host. They are complete
+// if the relay wrote a field at all, and the header reaches the author's fields, which follow the relay's.
+func networkHops(header []byte) (hops []string, complete bool) {
+	traced := false
+	for name, field := range rawheader.Fields(header) {
+		switch strings.ToLower(name) {
+		case "from", "to", "cc":
+			complete = traced
+		case "received":
+			traced = true
+			if value := rawheader.Value(field); !localLayout.MatchString(value) {
+				hops = append(hops, value)
+			}
+		}
+	}
+	return hops, complete
 }
 
 func parse(value string) Origin {
@@ -73,13 +113,20 @@ func parse(value string) Origin {
 			break
 		}
 		helo := m[layout.SubexpIndex("helo")]
-		return Origin{Client: client.Unmap(), Helo: helo[:min(len(helo), maxHelo)], Internal: loggedIn(value)}
+		return Origin{Client: client.Unmap(), Helo: helo[:min(len(helo), maxHelo)]}
 	}
 	return Origin{}
 }
 
-// loggedIn reports whether a field reads "from NAME by NAME with ESMTPA", apart from its comments.
+// loggedIn reports whether a field reads "from NAME by NAME with ESMTPA" apart from its comments, or has
+// sendmail's comment for a login.
 func loggedIn(value string) bool {
+	if strings.Count(value, " by ") != 1 || strings.Contains(value, "ident=") { // the client's text may close a comment
+		return false
+	}
+	if sendmailLogin.MatchString(value) {
+		return true
+	}
 	words := strings.Fields(comment.ReplaceAllString(value, " "))
 	return len(words) > 5 && slices.Index(words, "by") == 2 && words[4] == "with" && afterLogin.MatchString(words[5])
 }

@@ -14,6 +14,7 @@ var (
 func TestFind(t *testing.T) {
 	const real = "from h (unknown [192.0.2.1]) by gw (Postfix) with ESMTP id 1"
 	plain := Origin{Client: client, Helo: "h"}
+	user := Origin{Client: client, Helo: "h", Internal: true}
 	disguised := Origin{Client: client, Helo: "[10.0.0.1]"}
 	for fields, want := range map[string]Origin{
 		real + "|from x (x [192.0.2.9]) by y with ESMTPA id 1":                  plain,
@@ -27,13 +28,39 @@ func TestFind(t *testing.T) {
 		"from [192.0.2.1] (port=9 helo=[10.0.0.1]) by gw":                       disguised,
 		"from [10.0.0.1] (192.0.2.1) by gw (10.0.0.2) with Microsoft":           disguised,
 		"(qmail 1 invoked)|from unknown (HELO [10.0.0.1]) (192.0.2.1) by gw":    disguised,
-		"from h (a [192.0.2.1]) (using TLS (256 bits)) by gw with ESMTPSA id":   {client, "h", true},
-		"by gw (Postfix, from userid 0)":                                        {Internal: true},
-		"from somewhere by gw|" + real:                                          {},
+		"from h (a [192.0.2.1]) (using TLS (256 bits)) by gw with ESMTPSA id":   user,
+
+		"from h (a [192.0.2.1]) (authenticated bits=0) by gw (8.14/8.14) with ESMTP id 1": user,
+		"from h ([192.0.2.1]) by h ([192.0.2.1%5]) with mapi id 15":                       user,
+		"from h ([192.0.2.1]) by gw with ESMTPA|by h (Postfix, from userid 9)":            user,
+		"from h ([192.0.2.1]) by gw with ESMTPA|from x ([192.0.2.9]) by h":                plain,
+		"from [192.0.2.1] (helo=h ident=x) by a with esmtpa (b) by gw with esmtp":         plain,
+		"from h (joe@[192.0.2.1]) by gw":                                                  plain,
+		"from h (joe@192.0.2.1) by gw":                                                    plain,
+		"from a (HELO [10.0.0.1]) ([192.0.2.1]) (envelope-sender <a@b>) by gw":            disguised,
+		"from a (EHLO [10.0.0.1]) (192.0.2.1) de/crypted with TLS by gw":                  disguised,
+		"from [10.0.0.1] (helo=x [192.0.2.1] (may be forged)) by gw":                      {},
+		"from a (HELO [10.0.0.1]) (hidden) by gw":                                         {},
+		"from [10.0.0.1] by gw with SMTP":                                                 {},
+		"by gw (Postfix) with SMTP id 1":                                                  {},
+		"from [192.0.2.1] (port=9) by gw with esmtp (Exim 4.96)":                          {Client: client, Helo: "[192.0.2.1]"},
+		"from root by gw with local (Exim 4.96)":                                          {Internal: true},
+		real + "|from x ([192.0.2.9]) by h (Covey) with ESMTPS id 1":                      {Client: client, Helo: "h", ViaCovey: true},
+		real + "|from x ([192.0.2.9]) by h (Covey) with ESMTPSA id 1":                     plain,
+		"by gw (Postfix, from userid 0)":                                                  {Internal: true},
+		"from somewhere by gw|" + real:                                                    {},
 	} {
-		header := "Received: " + strings.ReplaceAll(fields, "|", "\r\nReceived: ") + "\r\n\r\n"
+		header := "Received: " + strings.ReplaceAll(fields, "|", "\r\nReceived: ") + "\r\nFrom: a@a.test\r\n\r\n"
 		if got := Find([]byte(header), relays.Contains); got != want {
 			t.Errorf("%s: got %+v, want %+v", fields, got, want)
+		}
+	}
+}
+
+func TestMissingFieldsProveNothing(t *testing.T) {
+	for _, header := range []string{"From: a@a.test\r\n\r\n", "Received: from f ([127.0.0.1]) by gw\r\nX-Report: trunc"} {
+		if got := Find([]byte(header), relays.Contains); got != (Origin{}) {
+			t.Errorf("%q: %+v", header, got)
 		}
 	}
 }

@@ -18,6 +18,9 @@ const (
 // SetRoute encrypts a password and stores the route with it. Unlike with separate calls, this node
 // cannot finish a rotation of the secret in between.
 func (k *Keeper) SetRoute(ctx context.Context, c directory.SetRoute, password string) (err error) {
+	if password == "" {
+		return k.cfg.Directory.RouteEditor().Set(ctx, c)
+	}
 	k.sealing.Lock()
 	defer k.sealing.Unlock()
 	if c.Route.Hop.Password, err = k.SealRoutePassword(password); err != nil {

@@ -23,8 +23,10 @@ func (k *Keeper) SetRoute(ctx context.Context, c directory.SetRoute, password st
 	}
 	k.sealing.Lock()
 	defer k.sealing.Unlock()
-	if c.Route.Hop.Password, err = k.SealRoutePassword(password); err != nil {
-		return err
+	if password != "" {
+		if c.Route.Hop.Password, err = k.SealRoutePassword(password); err != nil {
+			return err
+		}
 	}
 	return k.cfg.Directory.RouteEditor().Set(ctx, c)
 }

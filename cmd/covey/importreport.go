@@ -20,10 +20,11 @@ type importSummary struct {
 	FailedFolders  int  `json:"failedFolders"`
 	FailedAccounts int  `json:"failedAccounts"` // with any failure
 	NotStarted     int  `json:"notStarted"`     // because of an interruption
-	Migrating      int  `json:"migrating"`      // accounts that defer mail and reject logins
+	Migrating      int  `json:"migrating"`      // accounts that are not open yet
 	DryRun         bool `json:"dryRun"`
 
 	total, done int
+	onOldServer int // included in Migrating
 	last        importResult
 }
 
@@ -39,6 +40,9 @@ func (r *importRun) record(result importResult) {
 	}
 	if result.Migrating {
 		s.Migrating++
+	}
+	if result.OnOldServer {
+		s.onOldServer++
 	}
 	s.done, s.last = s.done+1, result
 	r.progress.finishAccount()
@@ -172,7 +176,7 @@ func (r *importRun) finish(ctx context.Context) error {
 	default:
 		failure = fmt.Sprintf("%s and %s failed; everything else was imported", plural(s.Failed, "message"), plural(s.FailedFolders, "folder"))
 	}
-	state := r.describeState(failure != "")
+	state := strings.TrimSpace(r.describeState(failure != "") + "\n" + r.describeOldServer())
 	if failure != "" {
 		return errors.New(strings.TrimSpace(failure + "\n" + state))
 	}
@@ -182,24 +186,39 @@ func (r *importRun) finish(ctx context.Context) error {
 	return nil
 }
 
-// describeState says whether the accounts can be used, and what to do next.
+// describeOldServer says what to do next with the accounts on the old server of a split domain.
+func (r *importRun) describeOldServer() string {
+	if r.DryRun || r.summary.onOldServer == 0 {
+		return ""
+	}
+	state := "The account is still on the old server, which gets its new mail."
+	if r.List != "" {
+		state = fmt.Sprintf("Accounts that are still on the old server, which gets their new mail: %d.", r.summary.onOldServer)
+	}
+	return state + " To move an account, run `covey user set ADDRESS --no-on-old-server`, make the old server relay its mail here, and import without --more."
+}
+
+// describeState says whether the other accounts can be used, and what to do next.
 func (r *importRun) describeState(failed bool) string {
 	s := &r.summary
+	deferring := s.Migrating - s.onOldServer
 	closed := "The account is migrating: it defers mail and rejects logins."
 	if r.List != "" {
-		closed = fmt.Sprintf("Accounts that are migrating, and so defer mail and reject logins: %d.", s.Migrating)
+		closed = fmt.Sprintf("Accounts that are migrating, and so defer mail and reject logins: %d.", deferring)
 	}
 	switch {
 	case r.DryRun:
 		return ""
-	case s.Migrating > 0 && !failed:
+	case deferring > 0 && !failed:
 		return closed + " For the final pass, run the command without --more."
-	case s.Migrating > 0:
+	case deferring > 0:
 		next := " Run the same command again to resume; nothing is imported twice."
 		if s.FailedFolders > 0 {
 			next += " To leave out a folder that cannot be read, add --exclude FOLDER."
 		}
 		return closed + next + " To open an account as it is, run: covey user set ADDRESS --no-migrating"
+	case s.onOldServer > 0:
+		return ""
 	case failed && (s.Found > 0 || s.FailedFolders > 0 || s.NotStarted > 0):
 		return "Mail and logins work. After fixing the cause, run the same command again; nothing is imported twice."
 	}

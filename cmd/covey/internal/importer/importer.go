@@ -36,6 +36,7 @@ type Result struct {
 	Address string `json:"address"`
 	Line    int    `json:"line,omitempty"` // in the list
 	migrate.Report
+	OnOldServer bool `json:"onOldServer,omitempty"` // migrating, and its new mail follows a split route
 
 	Err     error      `json:"-"` // why the pass did not start or did not finish
 	Started time.Time  `json:"-"` // zero if the pass did not start
@@ -112,6 +113,7 @@ func (r *run) importAccount(ctx context.Context, job Job, result *Result) error 
 	}
 	to := migrate.Destination{Client: r.transfer, Account: transfer.Account{ID: user.ID, Shard: user.Shard}}
 	if r.Options.DryRun {
+		result.OnOldServer = user.OnOldServer
 		return r.runPass(ctx, job, to, user, result)
 	}
 	unlock, err := lockAccount(r.DataDir, to.Account)
@@ -125,7 +127,9 @@ func (r *run) importAccount(ctx context.Context, job Job, result *Result) error 
 		if err != nil {
 			return err
 		}
+		result.OnOldServer = now.OnOldServer
 		if now.OnOldServer && !r.Options.More {
+			result.Migrating = true
 			return errors.New("new mail still goes to the old server: add --more, or first run `covey user set " + now.Address + " --no-on-old-server`")
 		}
 		user.Migrating = now.Migrating

@@ -23,10 +23,8 @@ func (k *Keeper) SetRoute(ctx context.Context, c directory.SetRoute, password st
 	}
 	k.sealing.Lock()
 	defer k.sealing.Unlock()
-	if password != "" {
-		if c.Route.Hop.Password, err = k.SealRoutePassword(password); err != nil {
-			return err
-		}
+	if c.Route.Hop.Password, err = k.SealRoutePassword(password); err != nil {
+		return err
 	}
 	return k.cfg.Directory.RouteEditor().Set(ctx, c)
 }

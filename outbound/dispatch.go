@@ -40,6 +40,7 @@ type dispatcher struct {
 	led     map[covey.ShardID]*leaderTerm // nil after run has returned
 	running bool                          // no pass starts until this is true
 	passes  sync.WaitGroup
+	failing routeFailures // as of the last poll
 }
 
 // A leaderTerm holds the dispatcher's state for one Raft term in which this node leads a shard.
@@ -145,6 +146,7 @@ func (d *dispatcher) poll() {
 	var waiting, held, pending int
 	var oldest time.Time
 	var journal journalCounts
+	failing := make(routeFailures)
 	for id, t := range led {
 		r, err := d.cfg.Shards.Local(id)
 		if err != nil {
@@ -156,6 +158,8 @@ func (d *dispatcher) poll() {
 			continue
 		}
 		counts := t.scan.advance(d.cfg, r, countBatch/len(led)+1)
+		maps.Copy(failing, t.scan.failed)
+		maps.Copy(failing, t.scan.failing)
 		held += counts.held
 		pending += counts.pending
 		journal.entries += counts.journal.entries
@@ -171,6 +175,9 @@ func (d *dispatcher) poll() {
 		}
 		d.mu.Unlock()
 	}
+	d.mu.Lock()
+	d.failing = failing
+	d.mu.Unlock()
 	d.cfg.Metrics.setQueue(waiting, oldest, d.cfg.Now())
 	d.cfg.Metrics.held.Set(float64(held))
 	d.cfg.Metrics.pending.Set(float64(pending))

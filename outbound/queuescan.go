@@ -17,6 +17,7 @@ type queueCounts struct {
 type queueScan struct {
 	after             uint64 // the last message counted in current
 	current, previous queueCounts
+	failing, failed   routeFailures // of the current and the previous scan
 }
 
 // advance reads the next batch and returns the best counts known.
@@ -25,12 +26,16 @@ func (s *queueScan) advance(cfg *Config, shard storage.OutgoingReader, limit int
 	if err != nil { // the sending pass logs errors of the shard
 		return s.previous
 	}
+	if s.failing == nil {
+		s.failing = make(routeFailures)
+	}
 	for i := range list {
+		s.failing.add(cfg, &list[i])
 		s.current.add(cfg, &list[i])
 		s.after = list[i].Number
 	}
 	if countRecipients(list) < limit {
-		*s = queueScan{previous: s.current}
+		*s = queueScan{previous: s.current, failed: s.failing}
 	}
 	// An unfinished scan counts too, because the queue may grow faster than it is read.
 	return queueCounts{

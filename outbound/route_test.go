@@ -59,6 +59,7 @@ func TestFailingRouteDelaysOnlyItsOwnMail(t *testing.T) {
 		}
 		routes.Store(routing.NewTable(via(routing.Sender, "a.example", "127.0.0.9"), via(routing.Recipient, "example.net", "127.0.0.3")))
 		s.within(time.Minute, "the backlog, before its retry is due", s.empty)
+		s.within(time.Minute, "the end of the warning", func() bool { return len(s.service.FailingRoutes()) == 0 })
 		if d, r := len(direct.Mails()), len(relay.Mails()); d != 1 || r != backlog {
 			t.Errorf("%d sent directly and %d through the relay", d, r)
 		}

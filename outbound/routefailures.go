@@ -1,62 +1,39 @@
 package outbound
 
 import (
+	"maps"
+	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/covey-mail/covey/storage"
 )
 
-// routeFailures remembers the routes whose latest attempt on this node was deferred.
-type routeFailures struct {
-	mu     sync.Mutex // guards byName
-	byName map[string]routeFailure
-}
+// routeFailures has a reply for each route, by name, that has deferred mail. It is read from the queue, so
+// that it outlasts a restart, and ends when the mail has left.
+type routeFailures map[string]string
 
-type routeFailure struct {
-	key   routeKey
-	reply string
-	until time.Time // if there is no retry by then, the mail has left the queue or this node
-}
-
-// note records the result of an attempt, and the time of the next one.
-func (f *routeFailures) note(key routeKey, r storage.AttemptResult, retry time.Time) {
-	if key == "" || r.End == storage.NotBegun || r.Reply == overLimitReply || r.Reply == onHold.text {
-		return
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.byName == nil {
-		f.byName = make(map[string]routeFailure)
-	}
-	delete(f.byName, key.name())
-	if r.End == storage.PutOff && !strings.HasPrefix(r.Reply, keptPrefix) {
-		f.byName[key.name()] = routeFailure{key, r.Reply, retry.Add(time.Minute)}
-	}
-}
-
-func (f *routeFailures) keys() (list []string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, failed := range f.byName {
-		list = append(list, string(failed.key))
-	}
-	return list
-}
-
-// FailingRoutes returns the reply for each route, by name, whose latest attempt on this node was deferred.
-func (s *Service) FailingRoutes() map[string]string {
-	f := &s.sender.routeFailures
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	replies := make(map[string]string)
-	for name, failed := range f.byName {
-		if _, current := failed.key.in(s.cfg.routes()); current && s.cfg.Now().Before(failed.until) {
-			replies[name] = failed.reply
-		} else {
-			delete(f.byName, name)
+func (f routeFailures) add(cfg *Config, m *storage.OutgoingMessage) {
+	for _, to := range m.Recipients {
+		if !isDeferredByServer(to) {
+			continue
+		}
+		if key := cfg.routeOf(cfg.routes(), m, &to); key != "" {
+			f[key.name()] = to.Reply
 		}
 	}
-	return replies
+}
+
+func isDeferredByServer(to storage.OutgoingRecipient) bool {
+	if to.State != storage.Waiting && to.State != storage.Trying || to.Held || to.Tries == 0 {
+		return false
+	}
+	ownReplies := []string{"", overLimitReply, onHold.text, routeChanged.text}
+	return !slices.Contains(ownReplies, to.Reply) && !strings.HasPrefix(to.Reply, keptPrefix)
+}
+
+// FailingRoutes returns a reply for each route, by name, with deferred mail in a shard that this node leads.
+func (s *Service) FailingRoutes() map[string]string {
+	s.dispatcher.mu.Lock()
+	defer s.dispatcher.mu.Unlock()
+	return maps.Clone(s.dispatcher.failing)
 }

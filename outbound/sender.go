@@ -40,21 +40,20 @@ type sender struct {
 	limiter  connLimiter
 	work     sync.WaitGroup
 
-	routeFailures routeFailures // its lock comes after mu
-
 	stopping context.Context    // when done, no new work starts
 	sending  context.Context    // when done, transactions are aborted
 	abort    context.CancelFunc // cancels sending
 
-	mu          sync.Mutex                                  // guards the fields below and all sites
-	sites       map[string]*site                            // sites with workers, which includes all that have mail
-	idleSites   *recent.Map[string, *site]                  // other sites with state worth keeping
-	brokenTLS   *recent.Map[string, time.Time]              // hosts whose TLS handshake failed, and when to try TLS again
-	alerted     *recent.Map[string, time.Time]              // when each alert was last logged
-	inFlight    map[covey.ShardID]map[recipientID]time.Time // recipients in flight, and when their attempt began
-	lastContact map[covey.ShardID]time.Time                 // time of the last request from the shard's leader
-	jobs        int                                         // number of recipients in s.inFlight and s.offered
-	workers     int
+	mu           sync.Mutex                                  // guards the fields below and all sites
+	sites        map[string]*site                            // sites with workers, which includes all that have mail
+	idleSites    *recent.Map[string, *site]                  // other sites with state worth keeping
+	pausedRoutes []string                                    // the latest key of each route that has been paused
+	brokenTLS    *recent.Map[string, time.Time]              // hosts whose TLS handshake failed, and when to try TLS again
+	alerted      *recent.Map[string, time.Time]              // when each alert was last logged
+	inFlight     map[covey.ShardID]map[recipientID]time.Time // recipients in flight, and when their attempt began
+	lastContact  map[covey.ShardID]time.Time                 // time of the last request from the shard's leader
+	jobs         int                                         // number of recipients in s.inFlight and s.offered
+	workers      int
 
 	offered     map[clusterRecipientID]bool // queued here, and not claimed yet
 	claimFailed map[covey.ShardID]time.Time // when a claim last failed
@@ -282,7 +281,6 @@ func (s *sender) finish(j job, results []storage.AttemptResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range results {
-		s.routeFailures.note(j.Route, r, j.received.Add(r.Until.Sub(j.Begun)))
 		p := recipientID{r.Message, r.Recipients[0]}
 		s.recorder.add(attemptID{j.Shard, s.inFlight[j.Shard][p].Unix()}, r, func() {
 			s.mu.Lock()

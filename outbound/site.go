@@ -170,6 +170,7 @@ func (s *sender) connectFailed(st *site, cause failure) failure {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
+	s.notePausedLocked(st)
 	switch {
 	case st.open > 0:
 		st.limit = st.open
@@ -188,7 +189,7 @@ func (s *sender) reopen(domains []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
-	for _, domain := range slices.Concat(domains, s.routeFailures.keys()) {
+	for _, domain := range slices.Concat(domains, s.pausedRoutes) {
 		if st := s.findLocked(s.siteKey(domain)); now.Sub(st.reopened) >= minReopenInterval {
 			st.failures, st.pausedUntil, st.reopened = min(st.failures, 1), time.Time{}, now
 		}
@@ -200,4 +201,14 @@ func (s *sender) pauseSite(st *site, pause time.Duration, cause failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st.pausedUntil, st.pauseCause = s.cfg.Now().Add(pause), cause
+	s.notePausedLocked(st)
+}
+
+// notePausedLocked remembers the site of a route, which a manual retry cannot find by a recipient's domain.
+func (s *sender) notePausedLocked(st *site) {
+	if !isRouteKey(st.key) {
+		return
+	}
+	sameRoute := func(key string) bool { return routeKey(key).name() == routeKey(st.key).name() }
+	s.pausedRoutes = append(slices.DeleteFunc(s.pausedRoutes, sameRoute), st.key)
 }

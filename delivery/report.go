@@ -40,6 +40,11 @@ func (s *Service) reportRecipients(ctx context.Context, shard covey.ShardID, to 
 	if err != nil {
 		return nil, err
 	}
+	return s.reportReaders(ctx, accounts)
+}
+
+// reportReaders follows the local forwarding of senders, because nobody reads the mailbox of a device.
+func (s *Service) reportReaders(ctx context.Context, accounts []directory.Account) ([]directory.Account, error) {
 	x, err := s.followForwarding(ctx, directory.Expansion{Accounts: accounts})
 	if len(x.Accounts) == 0 {
 		return accounts, err
@@ -64,8 +69,8 @@ func (s *Service) reported(shard covey.ShardID, about storage.Report) (m storage
 }
 
 // ReportForward is like Report for failed forwards, with the address from BounceAddress, which may be
-// external. A local recipient's forwarding is not followed, or two accounts could pass reports to each
-// other forever.
+// external. Forwarding is followed only for a sender who logged in, and only to local mailboxes, or two
+// accounts could pass reports to each other forever.
 func (s *Service) ReportForward(ctx context.Context, shard covey.ShardID, to covey.Address, text io.Reader, about storage.Report) error {
 	m, err := s.reported(shard, about)
 	if err != nil {
@@ -80,6 +85,9 @@ func (s *Service) ReportForward(ctx context.Context, shard covey.ShardID, to cov
 	}
 	if f.SenderAccount != 0 || s.cfg.Forward.Directory.Local(to.Domain) {
 		accounts, err := s.senders(ctx, f.SenderAccount, to, m.Time)
+		if err == nil && f.Sender == storage.SenderLoggedIn {
+			accounts, err = s.reportReaders(ctx, accounts)
+		}
 		if err != nil {
 			return err
 		}

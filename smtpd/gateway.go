@@ -22,17 +22,17 @@ func (s *Server) routes() *routing.Table {
 	return s.svc.Routes.Routes()
 }
 
-// clientRoute returns the route that lists the client for this listener, or the zero Route.
-func (s *session) clientRoute() routing.Route {
+// clientRoute returns the route that lists the client for this listener, or nil.
+func (s *session) clientRoute() *routing.Route {
 	if s.device != nil {
-		return s.device.route
+		return new(s.device.route)
 	}
 	route, listed := s.c.srv.routes().ForRelay(s.c.raw.Remote())
 	if !listed || s.c.kind != MX {
-		return routing.Route{}
+		return nil
 	}
 	s.c.raw.Trust() // the limit per address would apply to the whole Internet
-	return route
+	return new(route)
 }
 
 // checkRelayed starts the checks for a relay's message, given its first bytes. For mail from a user of an old

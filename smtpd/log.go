@@ -46,7 +46,7 @@ func (s *session) logMessage(code int, outcomes []error, err error) {
 	if s.user != nil {
 		attrs = append(attrs, slog.String("user", s.user.Actor().Address.String()))
 	}
-	if tx.route.Kind != "" {
+	if tx.route != nil {
 		attrs = append(attrs, slog.String("route", tx.route.Name()))
 	}
 	if subject := tx.receipt.Subject; subject != "" {

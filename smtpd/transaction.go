@@ -27,7 +27,7 @@ type transaction struct {
 	mailArgs
 	id        string
 	started   time.Time
-	route     routing.Route        // the route that lists the client; zero if none does
+	route     *routing.Route       // the route that lists the client, or nil
 	spoofed   bool                 // unauthenticated, but the sender has a local address
 	holdUntil time.Time            // scheduled delivery time; zero means immediately
 	receipt   delivery.Receipt     // set after delivery
@@ -53,7 +53,7 @@ func (s *session) begin(m mailArgs) *smtp.SMTPError {
 	}
 	spoofed := s.checksSpoofing() && s.c.srv.cfg.Local(m.from.Domain)
 	route := s.clientRoute()
-	if spoofed && s.c.srv.cfg.Strangers == RefuseStrangers && route.Kind != routing.Split {
+	if spoofed && s.c.srv.cfg.Strangers == RefuseStrangers && (route == nil || route.Kind != routing.Split) {
 		return replySpoofed
 	}
 	if m.hold.requested() && !s.c.srv.svc.Delivery.Holds() {
@@ -300,7 +300,7 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 			return delivery.Receipt{}, err
 		}
 		s.tx.spoofed = s.tx.spoofed || s.checksSpoofing() && s.fromLocal(raw)
-		if s.tx.route.Kind != "" {
+		if s.tx.route != nil {
 			s.checkRelayed(raw)
 		}
 		if s.tx.spoofed && s.c.srv.cfg.Strangers == RefuseStrangers {

@@ -12,7 +12,7 @@ import (
 // beginChecks starts the checks for the current transaction, unless its sender is trusted or a relay.
 func (s *session) beginChecks() {
 	checker, client := s.c.srv.svc.Inbound, s.c.raw.Remote()
-	if checker == nil || s.c.kind != MX || checker.Trusts(client) || s.tx.route.Kind != "" {
+	if checker == nil || s.c.kind != MX || checker.Trusts(client) || s.tx.route != nil {
 		return
 	}
 	s.tx.checks = checker.Begin(s.c.ctx, inbound.Envelope{ID: s.tx.id, Client: client, Helo: s.helo, From: s.tx.from, TLS: s.c.secure})

@@ -147,6 +147,7 @@ func describeEvent(e admin.Traced) traceEvent {
 	}
 	add("for ", recipientList(e))
 	add("through ", e.Via)
+	add("route: ", e.Route)
 	if !strings.EqualFold(e.User, e.From) {
 		add("sent by ", e.User)
 	}

@@ -35,6 +35,7 @@ func TestZeroMeansDefault(t *testing.T) {
 	want.Listen = ListenConfig{}       // no address is none, not the default
 	want.Limits.OutboundRecipients = 0 // any number
 	want.Limits.UndoSend = 0           // what is sent has left
+	want.Node.Drop = ""                // like a listener
 	if d := cmp.Diff(want, cfg, cmpopts.IgnoreFields(Config{}, "Logger")); d != "" {
 		t.Errorf("a configuration with nothing in it (-want +got):\n%s", d)
 	}

@@ -27,15 +27,15 @@ Control mail flow
   queue, sending, route   Manage queued mail, sending limits and mail routes
   spam, junk              Train the spam filter; allow or block senders
   sendmail, hostmail      Send mail from cron and scripts; turn that on or off
+  deliver                 Deliver a message for an MTA
 Manage stored mail
   backup, restore         Make backups, and restore from them
-  import, export, deliver Copy mail in or out; deliver a message for an MTA
+  import, export          Copy mail from other servers or files, or to files
   undelete, deleted       Recover deleted mail, or list and purge it
   check, compact          Verify stored data; free disk space
 Monitor and troubleshoot
   status, health, doctor  Show the status; check readiness; diagnose problems
-  trace                   Show what happened to a message
-  bench                   Benchmark any mail server
+  trace, bench            Follow a message; benchmark any mail server
 Other
   version, completion     Print the version, or a shell completion script
 

@@ -97,6 +97,9 @@ func traceRows(list []admin.Traced) [][]string {
 		if e.User != "" && !strings.EqualFold(e.User, e.From) {
 			result += ", sent by " + e.User
 		}
+		if e.Route != "" {
+			result += ", route " + e.Route
+		}
 		rows[i] = []string{
 			e.Time.Local().Format("2006-01-02T15:04:05.000Z07:00"), e.Node, "<" + e.From + ">", recipients(e), result, size, id, cmp.Or(e.Reason, e.Reply, e.Verdict),
 		}

@@ -31,6 +31,7 @@ type traceEvent struct {
 	User          string           `json:"user,omitempty" doc:"The account that logged in to submit the message."`
 	To            []traceRecipient `json:"to"`
 	Via           string           `json:"via,omitempty" doc:"The alias or account that forwards the message."`
+	Route         string           `json:"route,omitempty" doc:"The route of the client, or of an outbound attempt. Only operators see it."`
 	Bytes         int64            `json:"bytes,omitempty"`
 	Code          int              `json:"code,omitempty" doc:"The SMTP reply code."`
 	Outcome       string           `json:"outcome,omitempty" doc:"Such as sent, deferred, rejected or failed."`
@@ -54,6 +55,7 @@ func eventOf(e admin.Traced) traceEvent {
 	return traceEvent{
 		Time: e.Time, Event: e.Event, Node: e.Node, TransactionID: e.Transaction, DeliveryID: e.Delivery, MessageID: e.MessageID, Subject: e.Subject,
 		Listener: e.Listener, Remote: e.Remote, From: e.From, User: e.User, Via: e.Via, Bytes: e.Size, Code: e.Code, Outcome: cmp.Or(outcomes[e.Outcome], e.Outcome),
+		Route:  e.Route,
 		Reason: e.Reason, SpamVerdict: e.Verdict, Attempt: e.Try, NextAttemptAt: valueOf(e.Until), Reply: e.Reply, TLS: e.TLS,
 		To: convert(e.To, func(r admin.TracedRecipient) traceRecipient {
 			return traceRecipient{Address: r.Address, Outcome: r.Outcome}

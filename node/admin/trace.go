@@ -47,6 +47,8 @@ type Traced struct {
 
 	Via string `json:"via,omitempty"` // the alias or account that forwards the message to the recipients
 
+	Route string `json:"route,omitempty"` // the route of the client, or of an outbound attempt
+
 	// These fields apply to the events "outbound" (a delivery attempt), "report" (a delivery status
 	// notification) and "operator" (a queue change).
 	Outcome string     `json:"outcome,omitempty"` // such as sent, put off (deferred), refused (rejected), failed, delayed, or an OutgoingChange

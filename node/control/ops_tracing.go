@@ -44,6 +44,7 @@ func ownTrace(ctx context.Context, d *scope, r admin.TraceRequest, op Operation[
 			continue
 		}
 		e.Node = ""
+		e.Route = ""
 		e.Recipients = len(e.To)
 		e.Resent = 0
 		e.Queued = min(e.Queued, len(e.To))

@@ -40,6 +40,8 @@ type Entry struct {
 	Via string `json:"via,omitempty"`      // the alias or account that forwards the message
 	TLS string `json:"security,omitempty"` // how an outbound connection was protected
 
+	Route string `json:"route,omitempty"` // the route of the client, or of an outbound attempt
+
 	// The remaining fields describe outbound mail.
 	Outcome string    `json:"outcome,omitempty"` // result of an attempt, such as "sent", "put off" or "refused"
 	Try     int       `json:"try,omitempty"`     // attempt number, starting at 1

@@ -26,7 +26,7 @@ func accountPhrases() []phrase {
 		{"key.rotate", "create a new DKIM key for {target}"},
 		{"hostmail.enable", "enable host mail as {target}"},
 		{"hostmail.disable", "disable host mail"},
-		{"route.add", "add the route {target}"},
+		{"route.add", "save the route {target}"},
 		{"route.remove", "remove the route {target}"},
 		{"key.remove", "remove the DKIM key {selector} of {target}"},
 

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/covey-mail/covey/internal/drop"
+	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -62,6 +63,9 @@ func (s *Service) Warnings(ctx context.Context) (list []admin.Finding) {
 		add(fmt.Sprintf("%s cannot pick up host mail: %v", s.cfg.Hostname, s.dirErr), `set [node] drop to use another directory, or to "" for none`)
 	}
 	place := s.cfg.Dir + " on " + s.cfg.Hostname
+	if free, err := durable.Free(s.cfg.Dir); err == nil && enabled && free < s.cfg.MaxBytes {
+		add(place+" has no room for a large message", "free disk space: cron and PHP do not retry when sendmail fails")
+	}
 	if s.backlog.waiting > 0 {
 		message := fmt.Sprintf("messages waiting in %s: %d", place, s.backlog.waiting)
 		if cause := cmp.Or(notReady, s.lastErr); cause != nil {

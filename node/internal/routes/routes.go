@@ -150,6 +150,7 @@ func (s *Service) Add(ctx context.Context, req admin.RouteRequest) (change admin
 		for _, a := range addrs {
 			r.Clients = append(r.Clients, netip.PrefixFrom(a, a.BitLen()))
 		}
+		change.Notes = append(change.Notes, "list the old server and each node as clients, or mail that the old server hands back during a move may fail SPF")
 	}
 	nodes := s.nodes(ctx)
 	for _, n := range nodes {

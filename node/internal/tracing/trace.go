@@ -209,6 +209,7 @@ func describeEntry(id covey.NodeID, e *maillog.Entry) admin.Traced {
 		From:        e.From,
 		User:        e.User,
 		Via:         e.Via,
+		Route:       e.Route,
 		TLS:         e.TLS,
 		To:          to,
 		Recipients:  e.Named,

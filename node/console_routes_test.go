@@ -1,0 +1,15 @@
+package node
+
+import "testing"
+
+func TestConsoleRoutes(t *testing.T) {
+	t.Parallel()
+	_, u := withConsole(t)
+	u.logIn("alice").get("/routes").expect(200, "no routes yet")
+	relay := []string{"match", "far.test", "via", "192.0.2.1", "user", "ann", "password", "relay-password"}
+	u.post("/routes?kind=recipient", relay...).expect(200, "was saved", "192.0.2.1:587", "!relay-password")
+	u.post("/routes?kind=recipient", relay...).expect(409, `value="far.test"`, "!relay-password")
+	const remove = "/routes/remove?kind=recipient&match=far.test"
+	u.post(remove).expect(200, "Remove the route recipient far.test?")
+	u.post(remove, "confirmed", "yes").expect(200, "no routes yet")
+}

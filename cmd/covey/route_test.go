@@ -18,7 +18,7 @@ func TestRouteCommands(t *testing.T) {
 		{"add recipient far.test --via 192.0.2.3 --replace", true, "192.0.2.3:25"},
 		{"add split y.test --via 192.0.2.4", true, "each node"},
 		{"add gateway 192.0.2.5", true, "added"},
-		{"add device 192.0.2.5 --account bob@x.test", false, "overlaps"},
+		{"add device 192.0.2.5 --account bob@x.test", false, "overlap"},
 		{"add device 192.0.2.6 --account bob@x.test", true, "[listen] devices"},
 		{"add journal x.test --to cy@x.test", true, "cy@x.test"},
 		{"add hostname mail.x.test --domain x.test", true, "added"},

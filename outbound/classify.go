@@ -38,7 +38,7 @@ func (s *sender) classify(j job, to storage.OutgoingRecipient, got client.Result
 		return s.result(j, to, storage.NotBegun, text) // the server certainly does not have the message
 	case j.Route != "" && s.relayRejectsUs(got.Reply):
 	case j.Route.isSplit() && !mayBounce(&j.Message, to):
-		if s.isPermanent(got) && (isSpam(to) || got.Reply.Stage == client.AtEnd) {
+		if s.isPermanent(got) && (isSpam(to) || got.Reply.Stage == client.AtEnd) || badSender.MatchString(text) {
 			text = keptPrefix + text
 		}
 	case s.isPermanent(got):

@@ -156,7 +156,7 @@ func (s *sender) unreadable(j job, err error) failure {
 	if !errors.Is(err, covey.Unavailable) {
 		s.cfg.Logger.Error("cannot read outbound message", "delivery", j.Message.ID.String(), "shard", uint32(j.Shard), "err", err)
 	}
-	return failure{text: "the queued message is temporarily unreadable"}
+	return failure{text: unreadableReply}
 }
 
 // message returns the SMTP transaction for the given recipients. beforeDot is called at the end of

@@ -100,3 +100,11 @@ func TestOldServerRejectsUnverifiedSender(t *testing.T) {
 		}
 	}, routes.configure)
 }
+
+func TestOnlyServersMakeARouteFail(t *testing.T) {
+	for reply, want := range map[string]bool{"421 4.3.2 shutting down": true, "": false, senderStoppedReply: false, unreadableReply: false} {
+		if got := isDeferredByServer(storage.OutgoingRecipient{Tries: 1, Reply: reply}); got != want {
+			t.Errorf("%q: got %v", reply, got)
+		}
+	}
+}

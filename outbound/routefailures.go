@@ -5,7 +5,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/storage"
+)
+
+const (
+	senderStoppedReply = "the sending node stopped; the remote server may or may not have received the message"
+	unreadableReply    = "the queued message is temporarily unreadable"
 )
 
 // routeFailures has a reply for each route, by name, that has deferred mail. It is read from the queue, so
@@ -14,7 +21,7 @@ type routeFailures map[string]string
 
 func (f routeFailures) add(cfg *Config, m *storage.OutgoingMessage) {
 	for _, to := range m.Recipients {
-		if !isDeferredByServer(to) {
+		if to.IsJournal() || !isDeferredByServer(to) { // journals have their own warning
 			continue
 		}
 		if key := cfg.routeOf(cfg.routes(), m, &to); key != "" {
@@ -27,8 +34,11 @@ func isDeferredByServer(to storage.OutgoingRecipient) bool {
 	if to.State != storage.Waiting && to.State != storage.Trying || to.Held || to.Tries == 0 {
 		return false
 	}
-	ownReplies := []string{"", overLimitReply, onHold.text, routeChanged.text}
-	return !slices.Contains(ownReplies, to.Reply) && !strings.HasPrefix(to.Reply, keptPrefix)
+	ownReplies := []string{
+		keptPrefix, overLimitReply, onHold.text, fixedtext.AccountReleased,
+		senderStoppedReply, unreadableReply, mailboxFullReply, directory.ErrMigrating.Error(),
+	}
+	return to.Reply != "" && !slices.ContainsFunc(ownReplies, func(own string) bool { return strings.Contains(to.Reply, own) })
 }
 
 // FailingRoutes returns a reply for each route, by name, with deferred mail in a shard that this node leads.

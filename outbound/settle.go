@@ -173,7 +173,7 @@ func unknownOutcomes(node covey.NodeID, lost []openAttempt, due func(openAttempt
 		cmd.Results = append(cmd.Results, storage.AttemptResult{
 			Selection: storage.Selection{Message: a.Message, Recipients: []uint32{a.Recipient}},
 			End:       storage.PutOff, Until: due(a),
-			Reply: "the sending node stopped; the remote server may or may not have received the message",
+			Reply: senderStoppedReply,
 		})
 	}
 	return byTime

@@ -29,6 +29,9 @@ const (
 	keptPrefix = "kept until the account has moved: "
 )
 
+// badSender matches the replies, often temporary, with which a server rejects the sender of spam.
+var badSender = regexp.MustCompile(` [45]\.1\.[78] |Sender address rejected: need fully-qualified`)
+
 var errSplitLoop = errors.New("4.4.6 mail loop: the old server relays this account's mail back, although it has not moved")
 
 // sendToOldServer sends each copy in a transaction of its own, because each has its own routedField.

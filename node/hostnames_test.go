@@ -56,7 +56,8 @@ func expectOfferedHost(t *testing.T, n *Node, want string) {
 
 // handshakeAfter starts TLS after a dialogue, in which the starts of replies alternate with commands.
 func handshakeAfter(t *testing.T, n *Node, service string, dialogue []string, config *tls.Config) error {
-	conn, err := net.Dial(addr(t, n, service))
+	network, address := addr(t, n, service)
+	conn, err := net.Dial(network, address)
 	if err != nil {
 		return err
 	}

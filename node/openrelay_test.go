@@ -77,7 +77,8 @@ func (e *edge) dial(service string, host int) *textproto.Conn {
 	if !e.proxied() {
 		dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(e.host(host))}
 	}
-	conn, err := dialer.Dial(addr(e.t, e.n, service))
+	network, address := addr(e.t, e.n, service)
+	conn, err := dialer.Dial(network, address)
 	if err != nil {
 		e.t.Fatal(err)
 	}

@@ -232,7 +232,8 @@ func rejectsClient(r client.Reply) bool {
 		return policy && strings.Contains(text, "relay")
 	}
 	return policy && strings.Contains(text, "recipient address rejected: access denied") || containsAny(text,
-		"relay", "rcpthosts", "client host", "authentication required", "authentication is required", "not authenticated", "authenticate first", "must authenticate")
+		"relay", "rcpthosts", "client host", "authentication required", "authentication is required", "not authenticated", "authenticate first", "must authenticate",
+		"auth is required", "auth required", "turn on smtp auth")
 }
 
 // tooBig reports whether a reply rejects the message because of its size.

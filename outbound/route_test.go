@@ -108,3 +108,19 @@ func TestOnlyServersMakeARouteFail(t *testing.T) {
 		}
 	}
 }
+
+func TestDeferredReportBlamesTheArchivesRoute(t *testing.T) {
+	journal := routing.Route{Kind: routing.Journal, Match: "a.example", Archive: parseStoredAddress("in@vault.example")}
+	var routes testRoutes
+	routes.Store(routing.NewTable(journal, via(routing.Sender, "a.example", "127.0.0.2"), via(routing.Recipient, "vault.example", "127.0.0.3")))
+	cfg := &Config{Local: func(string) bool { return false }}
+	routes.configure(cfg)
+	m := &storage.OutgoingMessage{Recipients: []storage.OutgoingRecipient{{Tries: 1, Reply: "421 busy"}}}
+	m.Sender = "ann@a.example"
+	m.Recipients[0].Forward.Journal = &storage.Journal{Domain: "a.example"}
+	failing := make(routeFailures)
+	failing.add(cfg, m)
+	if len(failing) != 1 || failing["recipient vault.example"] == "" {
+		t.Errorf("got %v", failing)
+	}
+}

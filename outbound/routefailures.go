@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/fixedtext"
+	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -21,10 +22,16 @@ type routeFailures map[string]string
 
 func (f routeFailures) add(cfg *Config, m *storage.OutgoingMessage) {
 	for _, to := range m.Recipients {
-		if to.IsJournal() || !isDeferredByServer(to) { // journals have their own warning
+		if !isDeferredByServer(to) {
 			continue
 		}
-		if key := cfg.routeOf(cfg.routes(), m, &to); key != "" {
+		key := cfg.routeOf(cfg.routes(), m, &to)
+		if to.IsJournal() { // a report has no sender, and goes to today's archive
+			journal, _ := cfg.routes().Get(routing.Journal, to.Forward.Journal.Domain)
+			report := storage.OutgoingRecipient{Addressee: storage.Addressee{Domain: journal.Archive.Domain}}
+			key = cfg.routeOf(cfg.routes(), new(storage.OutgoingMessage), &report)
+		}
+		if key != "" {
 			f[key.name()] = to.Reply
 		}
 	}

@@ -87,7 +87,9 @@ func openMessage(path string, n name) (*file, error) {
 func (s *Service) paths() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		dir, err := os.Open(s.cfg.Dir)
-		defer dir.Close()
+		if err == nil {
+			defer dir.Close()
+		}
 		for err == nil {
 			var names []string
 			names, err = dir.Readdirnames(pagesize.Of(namesPerRead))

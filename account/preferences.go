@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/storage"
 )
@@ -37,6 +38,9 @@ type Preferences struct {
 	Dark          bool   `json:"dark"`          // give HTML mail a dark background in dark mode
 	Plain         bool   `json:"plain"`         // start new messages in the plain text editor
 	Undo          int    `json:"undo"`          // undo-send period in seconds; 0 turns it off
+
+	// Translation is the language of pages and notices. If it is empty, they follow the browser and the domain.
+	Translation string `json:"translation"`
 }
 
 const (
@@ -187,7 +191,11 @@ func (u *User) UpdatePreferences(ctx context.Context, change func(*Preferences))
 			return err
 		}
 		p.setDefaultUndo(u.cfg.Undo)
+		stored := p.Translation // a later version may have more languages
 		change(&p)
+		if _, ok := i18n.Find(p.Translation); !ok && p.Translation != "" && p.Translation != stored {
+			return covey.Errorf(covey.Invalid, "%w", covey.Bound("That language is not supported."))
+		}
 		if err := p.sanitize(); err != nil {
 			return err
 		}

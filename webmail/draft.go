@@ -202,7 +202,7 @@ func (v draftHandler) showUnsaved(f *composeForm, e userError) error {
 	if err != nil {
 		folders = nil // still show the page, so that the user's text is not lost
 	}
-	v.s.renderer.render(v.w, v.r, e.Status, pageData{
+	v.renderer().render(v.w, v.r, e.Status, pageData{
 		name: "compose", Title: "Not saved", Page: &page, User: v.account.Actor().Address.String(), Can: v.session.Can(), Folders: folders, Note: &notice{Text: e.Text, Problem: true},
 	})
 	return nil

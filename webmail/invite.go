@@ -62,7 +62,7 @@ func (s *Server) serveInvite(w http.ResponseWriter, r *http.Request) {
 		status, page.Reason = http.StatusServiceUnavailable, "The server is temporarily unavailable, and nothing was changed. Try again shortly."
 		s.log.Warn("cannot process an invitation", "err", err)
 	}
-	s.renderer.render(originOnly{w}, r, status, pageData{name: "invite", Title: "Choose your password", Page: page})
+	s.rendererFor(nil, browserLanguage(r)).render(originOnly{w}, r, status, pageData{name: "invite", Title: "Choose your password", Page: page})
 }
 
 // originOnly keeps a page's URL out of the Referer header, also of requests to this site, which a proxy

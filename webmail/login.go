@@ -84,7 +84,7 @@ func (s *Server) renderLogin(w http.ResponseWriter, r *http.Request, status int,
 	if page.Proof != "" {
 		name = "login-code"
 	}
-	s.renderer.render(w, r, status, pageData{name: name, Title: "Log in", Page: page})
+	s.rendererFor(nil, browserLanguage(r)).render(w, r, status, pageData{name: name, Title: "Log in", Page: page})
 }
 
 func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, page *loginPage) error {
@@ -121,7 +121,7 @@ func (s *Server) redirectToLogin(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/settings/password") || r.URL.Path == "/settings/logins" { // these requests end sessions, so this may be a retry of one that succeeded
 			text = "Your session has ended, but your change may have been saved. To check, log in from another tab. If you set a new password, use that one."
 		}
-		s.renderer.renderError(w, r, userError{Status: http.StatusForbidden, LogIn: true, Text: text})
+		s.rendererFor(nil, browserLanguage(r)).renderError(w, r, userError{Status: http.StatusForbidden, LogIn: true, Text: text})
 		return
 	}
 	http.Redirect(w, r, to, http.StatusSeeOther)
@@ -150,5 +150,5 @@ func (s *Server) showHTTPError(w http.ResponseWriter, r *http.Request, err error
 	default:
 		page = userError{Status: http.StatusServiceUnavailable, Text: "Your mailbox is temporarily unavailable. Go back and try again; it is safe to repeat your last action."}
 	}
-	s.renderer.renderError(w, r, page)
+	s.rendererFor(nil, browserLanguage(r)).renderError(w, r, page)
 }

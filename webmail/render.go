@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"html/template"
+	"io"
 	"io/fs"
 	"net/http"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/httpd"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/submission"
@@ -34,14 +36,16 @@ var pageIncludes = map[string][]string{
 	"pages/print.html":   {"pages/list.html", "pages/message.html"},
 }
 
-// A renderer executes the page templates for one time zone. It is safe for concurrent use.
+// A renderer executes the page templates for one time zone and language. It is safe for concurrent use.
 type renderer struct {
-	pages    map[string]*template.Template
-	assets   *webui.Assets
-	zone     *time.Location
-	now      func() time.Time
-	gzipPool sync.Pool // of *gzip.Writer; each needs about 1 MiB, far more than a page
+	pages  map[string]func() (*template.Template, error)
+	lang   *i18n.Language
+	assets *webui.Assets
+	zone   *time.Location
+	now    func() time.Time
 }
+
+var gzipPool sync.Pool // of *gzip.Writer; each needs about 1 MiB, far more than a page
 
 // pageData is the input to a page template. The name field selects the template.
 type pageData struct {
@@ -111,34 +115,73 @@ type userError struct {
 
 func (p userError) Error() string { return p.Text }
 
+var loadAssets = sync.OnceValues(func() (*webui.Assets, error) { return webui.LoadAssets(assets, "assets") })
+
+// newRenderer returns the English renderer, after checking all its templates.
 func newRenderer(zone *time.Location, now func() time.Time) (*renderer, error) {
-	rd := &renderer{pages: make(map[string]*template.Template), zone: zone, now: now}
-	var err error
-	if rd.assets, err = webui.LoadAssets(assets, "assets"); err != nil {
-		return nil, err
-	}
-	base, err := webui.Templates(rd.assets).Funcs(template.FuncMap{
-		"when": rd.shortTime, "date": rd.longTime, "size": formatSize, "newID": submission.NewID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-		"selection": selectionText, "part": folderUIDsText, "textColors": textColors,
-	}).ParseFS(pages, "pages/base.html", "pages/fresh.html", "pages/confirm.html")
-	if err != nil {
-		return nil, fmt.Errorf("parse shared templates: %w", err)
-	}
-	files, err := fs.Glob(pages, "pages/*.html")
+	static, err := loadAssets()
 	if err != nil {
 		return nil, err
 	}
-	for _, path := range files { // also matches the shared templates, which is harmless
-		t, err := base.Clone()
+	rd := (&renderer{assets: static, now: now}).variant(zone, nil)
+	for _, parse := range rd.pages {
+		if _, err := parse(); err != nil {
+			return nil, err
+		}
+	}
+	return rd, nil
+}
+
+// variant returns a renderer for a time zone and a language. It parses each page on first use.
+func (rd *renderer) variant(zone *time.Location, lang *i18n.Language) *renderer {
+	rd = &renderer{pages: make(map[string]func() (*template.Template, error)), assets: rd.assets, zone: zone, lang: lang, now: rd.now}
+	shared := sync.OnceValues(func() (*template.Template, error) {
+		base := webui.Templates(rd.assets).Funcs(lang.Funcs()).Funcs(template.FuncMap{
+			"when": rd.shortTime, "date": rd.longTime, "newID": submission.NewID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
+			"selection": selectionText, "part": folderUIDsText, "textColors": textColors,
+			"scriptTexts": sync.OnceValue(func() string { return lang.ForScripts(scriptSource()) }),
+		})
+		return rd.extend(base, "pages/base.html", "pages/fresh.html", "pages/confirm.html")
+	})
+	files, _ := fs.Glob(pages, "pages/*.html") // the pattern is valid
+	for _, path := range files {               // also matches the shared templates, which is harmless
+		name := strings.TrimSuffix(strings.TrimPrefix(path, "pages/"), ".html")
+		rd.pages[name] = sync.OnceValues(func() (*template.Template, error) {
+			base, err := shared()
+			if err != nil {
+				return nil, err
+			}
+			return rd.extend(base, append(pageIncludes[path], path)...)
+		})
+	}
+	return rd
+}
+
+// extend returns a copy of base that also has the translated templates of some files.
+func (rd *renderer) extend(base *template.Template, paths ...string) (*template.Template, error) {
+	t, err := base.Clone()
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range paths {
+		source, err := pages.ReadFile(path)
 		if err == nil {
-			t, err = t.ParseFS(pages, append(pageIncludes[path], path)...)
+			_, err = t.New(path).Parse(rd.lang.Template(string(source)))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("parse template %s: %w", path, err)
 		}
-		rd.pages[strings.TrimSuffix(strings.TrimPrefix(path, "pages/"), ".html")] = t
 	}
-	return rd, nil
+	return t, nil
+}
+
+// execute writes one template of a page.
+func (rd *renderer) execute(w io.Writer, layout string, v pageData) error {
+	t, err := rd.pages[v.name]()
+	if err != nil {
+		return err
+	}
+	return t.ExecuteTemplate(w, layout, v)
 }
 
 // render writes a page. It buffers the output, so a template error never results in a partial page.
@@ -153,7 +196,7 @@ func (rd *renderer) render(w http.ResponseWriter, r *http.Request, status int, v
 	} else if v.User != "" {
 		v.Mailbox, v.Prefix = mailbox.String(), httpd.SharedPrefix(mailbox)
 	}
-	if err := rd.pages[v.name].ExecuteTemplate(&b, layout, v); err != nil {
+	if err := rd.execute(&b, layout, v); err != nil {
 		http.Error(w, "cannot render the page", http.StatusInternalServerError)
 		return
 	}
@@ -167,7 +210,7 @@ func (rd *renderer) render(w http.ResponseWriter, r *http.Request, status int, v
 // reply writes a buffered response, compressed if it is larger than one packet.
 func (rd *renderer) reply(w http.ResponseWriter, r *http.Request, status int, b *bytes.Buffer) {
 	h := w.Header()
-	h.Set("Vary", "Accept-Encoding")
+	h.Set("Vary", "Accept-Encoding, Accept-Language")
 	if b.Len() > 1400 && webui.AcceptsGzip(r) {
 		b = rd.compress(b)
 		h.Set("Content-Encoding", "gzip")
@@ -193,11 +236,11 @@ func (v *request) writeJSON(status int, value any) {
 }
 
 func (rd *renderer) compress(b *bytes.Buffer) *bytes.Buffer {
-	z, ok := rd.gzipPool.Get().(*gzip.Writer)
+	z, ok := gzipPool.Get().(*gzip.Writer)
 	if !ok {
 		z, _ = gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
 	}
-	defer rd.gzipPool.Put(z)
+	defer gzipPool.Put(z)
 	out := new(bytes.Buffer)
 	z.Reset(out)
 	_, _ = z.Write(b.Bytes()) // writing to a buffer cannot fail
@@ -216,14 +259,14 @@ func (rd *renderer) shortTime(t time.Time) string {
 	case t.Format(time.DateOnly) == now.Format(time.DateOnly):
 		return t.Format("15:04")
 	case now.Sub(t) < 300*24*time.Hour && t.Before(now.Add(24*time.Hour)):
-		return t.Format("2 Jan")
+		return rd.lang.Date(t, i18n.DayMonth)
 	}
-	return t.Format("2 Jan 2006")
+	return rd.lang.Date(t, i18n.ShortDate)
 }
 
 // longTime formats t with the weekday, date and time.
 func (rd *renderer) longTime(t time.Time) string {
-	return t.In(rd.zone).Format("Monday, 2 January 2006, 15:04")
+	return rd.lang.Date(t.In(rd.zone), i18n.LongDateTime)
 }
 
 // formatSize formats a number of bytes in decimal units.

@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/httpd"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/mailbox"
 )
@@ -28,6 +29,7 @@ type request struct {
 	client  httpd.Client
 	account directory.Account
 	mail    *mailbox.Account
+	lang    *i18n.Language // of the logged-in user, also in a shared mailbox
 
 	folderCache []mailbox.Folder // cached by the mailboxes method
 	userCache   *account.User    // cached by the user method
@@ -52,7 +54,7 @@ func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *htt
 	}
 	release, ok := limiter.Acquire(r.Context(), claim.AccountID())
 	if !ok {
-		s.renderer.renderError(w, r, userError{Status: http.StatusTooManyRequests, Text: "Too many requests at the same time. Wait a moment and try again."})
+		s.rendererFor(nil, browserLanguage(r)).renderError(w, r, userError{Status: http.StatusTooManyRequests, Text: "Too many requests at the same time. Wait a moment and try again."})
 		return nil
 	}
 	defer release()
@@ -65,6 +67,10 @@ func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *htt
 	}
 	v := &request{s: s, w: w, r: r, session: session, client: session.Client, account: session.Account, mail: session.Mail}
 	v.canSwitch = len(s.cfg.Directory.SharedWith(claim.AccountID())) > 0
+	if v.account.ReadOnly() { // in case a handler for reading also writes
+		v.mail = v.mail.ReadOnly()
+	}
+	v.lang = chosenLanguage(r, v.preferences().Translation)
 	method := r.Method
 	if method == http.MethodHead {
 		method = http.MethodGet
@@ -77,9 +83,6 @@ func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *htt
 	}
 	if (securityHandler{v}).divertToEnrollment(route) {
 		return nil
-	}
-	if v.account.ReadOnly() { // in case a handler for reading also writes
-		v.mail = v.mail.ReadOnly()
 	}
 	need := delegateRoutes[route]
 	if route == "GET /write" && v.account.ReadOnly() && r.FormValue("draft") != "" {
@@ -155,7 +158,7 @@ func (v *request) showError(status int, text string) {
 		v.writeJSON(status, map[string]string{"error": text})
 		return
 	}
-	v.s.renderer.renderError(v.w, v.r, userError{Status: status, Text: text, User: v.account.Actor().Address.String(), can: v.session.Can()})
+	v.renderer().renderError(v.w, v.r, userError{Status: status, Text: text, User: v.account.Actor().Address.String(), can: v.session.Can()})
 }
 
 // redirect sends the browser to another page after a POST.

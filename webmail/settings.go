@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
@@ -119,12 +120,13 @@ func (v settingsHandler) saveProfile() error {
 // A mailPage is the data for the mail settings form.
 type mailPage struct {
 	account.Preferences
-	Profile     string // the default display name
-	UndoChoices []int
-	Languages   []account.Language
-	Main        signatureField
-	Aliases     []signatureField
-	Problem     string // why the form was not saved
+	Profile      string // the default display name
+	UndoChoices  []int
+	Languages    []account.Language
+	Translations []*i18n.Language
+	Main         signatureField
+	Aliases      []signatureField
+	Problem      string // why the form was not saved
 }
 
 func (v settingsHandler) showMailSettings() error {
@@ -139,6 +141,7 @@ func (v settingsHandler) showMailSettings() error {
 
 func (v settingsHandler) mailForm(status int, page mailPage) error {
 	page.UndoChoices, page.Languages = []int{0, 5, 10, 20, 30, 60}, account.Languages()
+	page.Translations = i18n.All()
 	var err error
 	if page.Profile, err = v.user().ProfileName(); err != nil {
 		return err
@@ -173,6 +176,9 @@ func (v settingsHandler) saveMailSettings() error {
 		p.Name, p.Signature, p.Language, p.Zone = f.Get("name"), page.Main.Text, f.Get("language"), f.Get("zone")
 		p.Conversations, p.Undo = f.Get("conversations") != "", undo
 		p.Pane, p.Plain = f.Get("pane") != "", f.Get("plain") != ""
+		if f.Has("translation") { // the form of an earlier version has no such field
+			p.Translation = f.Get("translation")
+		}
 	}
 	change(&page.Preferences)
 	if err == nil {
@@ -191,7 +197,8 @@ func (v settingsHandler) saveMailSettings() error {
 	if err != nil {
 		return err
 	}
-	return v.saved("Settings saved.")
+	v.lang = chosenLanguage(v.r, page.Translation)
+	return v.saved(v.lang.T("Settings saved."))
 }
 
 // settingsProblem reports whether the user can fix err by changing the form, and explains it.

@@ -45,7 +45,7 @@ func (s *Server) showAccessEnded(w http.ResponseWriter, r *http.Request, e *http
 			defer v.memory.release()
 			page.Fields = readTyped(v)
 		}
-		s.renderer.render(w, own, http.StatusForbidden, pageData{name: "ended", Title: "Shared mailbox closed", User: e.User.String(), Page: page})
+		s.rendererFor(nil, browserLanguage(r)).render(w, own, http.StatusForbidden, pageData{name: "ended", Title: "Shared mailbox closed", User: e.User.String(), Page: page})
 	default:
 		page.Text += " This is your own mailbox."
 		if e.CanReopen {

@@ -21,7 +21,7 @@ func viewOptions(p *account.Preferences) map[string]*bool {
 
 // saveViewOptions sets viewCookie from the user's own preferences, unless it is up to date.
 func saveViewOptions(v *request, p account.Preferences) {
-	values := url.Values{"user": {decimal(v.account.ID)}}
+	values := url.Values{"user": {decimal(v.account.ID)}, "translation": {p.Translation}}
 	for name, on := range viewOptions(&p) {
 		values.Set(name, strconv.FormatBool(*on))
 	}
@@ -35,6 +35,7 @@ func saveViewOptions(v *request, p account.Preferences) {
 
 // applyViewOptions copies the options in viewCookie to p, if the cookie is that of the logged-in user.
 func applyViewOptions(v *request, p *account.Preferences) {
+	p.Translation = "" // the delegate may not speak the owner's language
 	c, err := v.r.Cookie(viewCookie)
 	if err != nil {
 		return
@@ -43,6 +44,7 @@ func applyViewOptions(v *request, p *account.Preferences) {
 	if err != nil || values.Get("user") != decimal(v.account.Actor().ID) {
 		return
 	}
+	p.Translation = values.Get("translation")
 	for name, on := range viewOptions(p) {
 		*on = values.Get(name) == "true"
 	}

@@ -169,8 +169,8 @@ type Server struct {
 	http    *httpd.Server
 	baseCtx context.Context // for work that continues after the browser disconnects
 
-	renderer      *renderer     // uses the server's time zone
-	zoneRenderers rendererCache // for users who chose another time zone
+	renderer  *renderer     // uses the server's time zone
+	renderers rendererCache // for other time zones and languages
 
 	pageLimiter     *keylimit.Limiter[covey.AccountID]
 	downloadLimiter *keylimit.Limiter[covey.AccountID]

@@ -33,7 +33,7 @@ func TestTemplatesDoNotDependOnLabels(t *testing.T) {
 		{"folders", pageData{name: "list", Title: "Scheduled", Later: 1}, `href="/scheduled">`},
 	} {
 		var b strings.Builder
-		if err := rd.pages[tt.data.name].ExecuteTemplate(&b, tt.template, tt.data); err != nil || !strings.Contains(b.String(), tt.want) {
+		if err := rd.execute(&b, tt.template, tt.data); err != nil || !strings.Contains(b.String(), tt.want) {
 			t.Errorf("page %s lacks %s: %v\n%s", tt.data.name, tt.want, err, &b)
 		}
 	}

@@ -1,17 +1,18 @@
 package webmail
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/recent"
 )
 
-// maxCachedZones limits the number of cached renderers. Each uses about 1 MB and takes a few
-// milliseconds to create.
-const maxCachedZones = 8
+// maxCachedRenderers limits the memory for templates. A renderer uses about 1 MB once it has shown all pages.
+const maxCachedRenderers = 16
 
-// A rendererCache holds a renderer for each recently used time zone. The zero value is usable.
+// A rendererCache holds a renderer for each recently used time zone and language. The zero value is usable.
 type rendererCache struct {
 	mu    sync.Mutex // guards cache
 	cache *recent.Map[string, *renderer]
@@ -20,25 +21,29 @@ type rendererCache struct {
 // renderer returns the renderer for the user's time zone, or for the server's if the user has not
 // chosen one. This matters in browsers without JavaScript, which cannot convert times themselves.
 func (v *request) renderer() *renderer {
-	p := v.preferences()
-	zone, err := p.Location()
-	if zone == nil || err != nil { // an error means that the zone is no longer in the time zone database
-		return v.s.renderer
+	zone, _ := v.preferences().Location() // nil if the zone is no longer in the time zone database
+	return v.s.rendererFor(zone, v.lang)
+}
+
+// rendererFor returns the renderer for a language. A nil zone means the server's.
+func (s *Server) rendererFor(zone *time.Location, lang *i18n.Language) *renderer {
+	if zone == nil && lang == nil {
+		return s.renderer
 	}
-	z := &v.s.zoneRenderers
-	z.mu.Lock()
-	defer z.mu.Unlock()
-	if z.cache == nil {
-		z.cache = recent.New[string, *renderer](maxCachedZones)
+	zone = cmp.Or(zone, s.renderer.zone)
+	key := lang.Tag() + " " + zone.String()
+	c := &s.renderers
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cache == nil {
+		c.cache = recent.New[string, *renderer](maxCachedRenderers)
 	}
-	l, ok := z.cache.Load(p.Zone)
+	rd, ok := c.cache.Load(key)
 	if !ok {
-		if l, err = newRenderer(zone, v.s.cfg.Now); err != nil {
-			return v.s.renderer
-		}
-		z.cache.Store(p.Zone, l)
+		rd = s.renderer.variant(zone, lang)
+		c.cache.Store(key, rd)
 	}
-	return l
+	return rd
 }
 
 // zone returns the time zone from the user's settings. If none is set, it returns the named zone,

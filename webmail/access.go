@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/covey-mail/covey/httpd"
+	"github.com/covey-mail/covey/internal/i18n"
 )
 
 // A requirement is what a delegate, a user to whom a mailbox is shared, needs in order to use a route.
@@ -64,17 +65,17 @@ var delegateRoutes = map[string]requirement{
 }
 
 // check returns a userError that explains what is missing, or nil if the rights are sufficient.
-func (need requirement) check(can httpd.Rights) error {
+func (need requirement) check(lang *i18n.Language, can httpd.Rights) error {
 	text := ""
 	switch {
 	case can.Own:
 		return nil
 	case need == ownerOnly:
-		text = "Only the owner of this mailbox can do that."
+		text = lang.T("Only the owner of this mailbox can do that.")
 	case !can.Change && (need == fullAccess || need == fullAndSendAs), !can.Compose() && need == fullOrSendAs:
-		text = "You have read-only access to this mailbox."
+		text = lang.T("You have read-only access to this mailbox.")
 	case !can.Send && (need == sendAs || need == fullAndSendAs):
-		text = "You do not have permission to send from this mailbox."
+		text = lang.T("You do not have permission to send from this mailbox.")
 	default:
 		return nil
 	}

@@ -121,11 +121,11 @@ func (s *selection) apply(form url.Values) (notice, error) {
 	case name == "back": // undo: each folder's messages have their own destination
 		a.pastTense = "moved back"
 		if !slices.ContainsFunc(s.parts, func(p folderSelection) bool { return p.to != to }) {
-			a.pastTense = "moved to " + labelOf(to)
+			a.pastTense = "moved to " + labelOf(s.v.lang, to)
 		}
 		return listHandler{s.v}.moveParts(s.parts, 0, a.pastTense)
 	case name == "move":
-		a.pastTense = "moved to " + labelOf(to)
+		a.pastTense = "moved to " + labelOf(s.v.lang, to)
 	case name == "inbox":
 		to, a.pastTense = storage.Inbox, "moved to Inbox"
 	case !known:

@@ -85,7 +85,7 @@ func folderPath(name string) string {
 	if strings.Contains(name, "/") {
 		return name
 	}
-	return labelOf(name)
+	return labelOf(nil, name)
 }
 
 // recoverDeleted returns the selected items to their folders, or their messages to the Inbox.
@@ -161,7 +161,7 @@ func recoveredText(r mailbox.Recovered) string {
 	case r.Messages == 0:
 		return fmt.Sprintf("%d folders recovered.", r.Folders)
 	case len(r.Places) == 1:
-		return messageCount(int(r.Messages)) + " recovered to " + labelOf(r.Places[0]) + "."
+		return messageCount(int(r.Messages)) + " recovered to " + labelOf(nil, r.Places[0]) + "."
 	}
 	return fmt.Sprintf("%s recovered to %d folders.", messageCount(int(r.Messages)), len(r.Places))
 }

@@ -54,7 +54,7 @@ func (v exportHandler) showExport() error {
 		}
 		label := f.Name
 		if !strings.Contains(label, "/") {
-			label = labelOf(label)
+			label = labelOf(v.lang, label)
 		}
 		page.Folders = append(page.Folders, exportChoice{f.Name, label, f.Bytes})
 		page.All.Bytes += f.Bytes

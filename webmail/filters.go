@@ -107,7 +107,7 @@ func describeRule(n int, r *rules.Rule, folders []folderChoice) filterRow {
 	if r.Delete {
 		actions = append(actions, "delete")
 	} else if r.Folder != "" {
-		actions = append(actions, "move to "+labelOf(r.Folder))
+		actions = append(actions, "move to "+labelOf(nil, r.Folder))
 		if !slices.ContainsFunc(folders, func(f folderChoice) bool { return f.Name == r.Folder }) && !isDefaultFolder(r.Folder) {
 			row.MissingFolder = r.Folder
 		}

@@ -65,7 +65,7 @@ func (v folderHandler) renderFolders(reason string) error {
 	for i := range all {
 		byName[all[i].Name] = &all[i]
 	}
-	list := sidebarFolders(all, v.r.FormValue("folder"))
+	list := sidebarFolders(v.lang, all, v.r.FormValue("folder"))
 	page.Total, page.Find = len(list), textclean.Line(v.r.FormValue("find"), maxNameComponent)
 	if list = filterFolders(list, page.Find); len(list) > maxSidebarFolders {
 		list, page.More = v.pageOfFolders(list, page.Find)
@@ -269,7 +269,7 @@ func folderName(typed string) (string, error) {
 // checkNotSpecial returns an error if the folder is a special folder.
 func (c *folderChange) checkNotSpecial() error {
 	if f := c.find(c.name); f != nil && specialIndex(f) < len(specialFolders) {
-		return userError{Status: 403, Text: labelOf(c.name) + " is a system folder and can't be renamed or deleted."}
+		return userError{Status: 403, Text: labelOf(c.v.lang, c.name) + " is a system folder and can't be renamed or deleted."}
 	}
 	return nil
 }
@@ -386,7 +386,7 @@ func (c *folderChange) empty() (notice, error) {
 	if f.Name == trash {
 		err = c.deleteTree(c.v.r.Context(), c.descendants(trash))
 	}
-	return notice{Text: labelOf(c.name) + " emptied: " + cmp.Or(lost.String(), "no messages") + " " + c.v.deletedWord() + "."}, err
+	return notice{Text: labelOf(c.v.lang, c.name) + " emptied: " + cmp.Or(lost.String(), "no messages") + " " + c.v.deletedWord() + "."}, err
 }
 
 // markRead marks as read all messages that were in the folder when the page was rendered.
@@ -399,7 +399,7 @@ func (c *folderChange) markRead() (notice, error) {
 	if len(uids) > 0 {
 		_, err = view.Store(c.v.r.Context(), mailbox.Flags{UIDs: uids, Op: storage.AddFlags, Flags: covey.Flags{System: covey.Seen}})
 	}
-	return notice{Text: "All messages in " + labelOf(c.name) + " marked as read."}, err
+	return notice{Text: "All messages in " + labelOf(c.v.lang, c.name) + " marked as read."}, err
 }
 
 // open opens the folder and returns the messages that existed when the page was rendered. On

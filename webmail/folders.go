@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -27,15 +28,15 @@ type folder struct {
 var specialFolders = []struct {
 	use   storage.SpecialUse
 	name  string // default folder name
-	label string
+	label i18n.Text
 	icon  string
 }{
-	{storage.NoUse, storage.Inbox, "Inbox", "inbox"},
-	{storage.Drafts, "Drafts", "Drafts", "draft"},
-	{storage.Sent, "Sent", "Sent", "sent"},
-	{storage.Archive, "Archive", "Archive", "archive"},
-	{storage.Junk, "Junk", "Spam", "spam"},
-	{storage.Trash, "Trash", "Trash", "trash"},
+	{storage.NoUse, storage.Inbox, i18n.Text("folder::Inbox"), "inbox"},
+	{storage.Drafts, "Drafts", i18n.Text("folder::Drafts"), "draft"},
+	{storage.Sent, "Sent", i18n.Text("folder::Sent"), "sent"},
+	{storage.Archive, "Archive", i18n.Text("folder::Archive"), "archive"},
+	{storage.Junk, "Junk", i18n.Text("folder::Spam"), "spam"},
+	{storage.Trash, "Trash", i18n.Text("folder::Trash"), "trash"},
 }
 
 // specialIndex returns the index of f in specialFolders, or len(specialFolders) for an ordinary
@@ -68,7 +69,7 @@ func (v *request) sidebar(here string) ([]folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sidebarFolders(all, here), nil
+	return sidebarFolders(v.lang, all, here), nil
 }
 
 // A rankedFolder is a folder with precomputed sort keys, since an account may have thousands.
@@ -112,7 +113,7 @@ func rankFolders(all []mailbox.Folder) []rankedFolder {
 }
 
 // sidebarFolders returns the sidebar entries for all folders, in display order.
-func sidebarFolders(all []mailbox.Folder, here string) []folder {
+func sidebarFolders(lang *i18n.Language, all []mailbox.Folder, here string) []folder {
 	order := rankFolders(all)
 	list := make([]folder, len(order))
 	for i, f := range order {
@@ -123,7 +124,7 @@ func sidebarFolders(all []mailbox.Folder, here string) []folder {
 		if p := specialIndex(f.Folder); p < len(specialFolders) {
 			entry.Icon, entry.Depth = specialFolders[p].icon, 0
 			if f.Name == specialFolders[p].name {
-				entry.Label = specialFolders[p].label
+				entry.Label = lang.T(specialFolders[p].label)
 			}
 			switch specialFolders[p].use {
 			case storage.Drafts:
@@ -135,6 +136,7 @@ func sidebarFolders(all []mailbox.Folder, here string) []folder {
 			entry.Icon = iconOf(use)
 		} else if f.Name == mailbox.SnoozeFolder {
 			entry.Icon = "clock"
+			entry.Label = labelOf(lang, f.Name)
 		}
 		list[i] = entry
 	}
@@ -161,10 +163,13 @@ func sortKey(name string) string {
 }
 
 // labelOf returns the display name of a folder.
-func labelOf(name string) string {
+func labelOf(lang *i18n.Language, name string) string {
+	if name == mailbox.SnoozeFolder {
+		return lang.T("folder::Snoozed")
+	}
 	for _, p := range specialFolders {
 		if name == p.name {
-			return p.label
+			return lang.T(p.label)
 		}
 	}
 	return name

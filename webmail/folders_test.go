@@ -11,7 +11,7 @@ import (
 
 func TestFoldersInOrder(t *testing.T) {
 	var all []string
-	for _, f := range sidebarFolders(boxesNamed("Archive", "Archive/2024", "Drafts", "INBOX", "INBOX/x", "Trash", "Trash/a", "B", "B/d", "a", "a b", "a/c", "b", "c", "Ärzte"), "a") {
+	for _, f := range sidebarFolders(nil, boxesNamed("Archive", "Archive/2024", "Drafts", "INBOX", "INBOX/x", "Trash", "Trash/a", "B", "B/d", "a", "a b", "a/c", "b", "c", "Ärzte"), "a") {
 		all = append(all, f.Name)
 	}
 	if got := strings.Join(all, ","); got != "INBOX,INBOX/x,Drafts,Archive,Archive/2024,Trash,Trash/a,a,a/c,a b,Ärzte,B,B/d,b,c" {
@@ -35,14 +35,14 @@ func TestFoldersAreFolded(t *testing.T) {
 		"Work":          "INBOX, Lists, Lists/go, Work, Work/new, Work/old",
 	} {
 		var shown []string
-		for _, f := range (pageData{Folders: sidebarFolders(all, here)}).VisibleFolders() {
+		for _, f := range (pageData{Folders: sidebarFolders(nil, all, here)}).VisibleFolders() {
 			shown = append(shown, f.Name)
 		}
 		if got := strings.Join(shown, ", "); got != want {
 			t.Errorf("with %q open: %s, want %s", here, got, want)
 		}
 	}
-	if few := sidebarFolders(all[:maxSidebarFolders], ""); len(pageData{Folders: few}.VisibleFolders()) != len(few) {
+	if few := sidebarFolders(nil, all[:maxSidebarFolders], ""); len(pageData{Folders: few}.VisibleFolders()) != len(few) {
 		t.Error("a few folders are folded")
 	}
 }

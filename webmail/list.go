@@ -100,7 +100,7 @@ func (v listHandler) showList() error {
 // listPage returns one page of the folder; see conversation.List.Page for the parameters.
 func (s *folderView) listPage(before, after covey.UID) (*listPage, error) {
 	page := &listPage{
-		Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[mailbox.UseOf(&s.box)], Box: uint64(s.box.ID), LastUID: s.view.LastUID(), Flat: s.list.Flat(),
+		Folder: s.box.Name, Label: labelOf(s.v.lang, s.box.Name), Use: useNames[mailbox.UseOf(&s.box)], Box: uint64(s.box.ID), LastUID: s.view.LastUID(), Flat: s.list.Flat(),
 		Here: href("/", "folder", s.box.Name, "before", decimal(before), "after", decimal(after)),
 	}
 	if s.box.Name == storage.Inbox {

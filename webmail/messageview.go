@@ -236,7 +236,7 @@ func (p *threadRenderer) outline(b *brief, open bool) messageView {
 	out.Print, out.Download = href("/message", "folder", f.Name, "uid", out.UID, "print", "1"), out.Source+"&download=1"
 	out.setAuthor(&message.Envelope{From: b.From, Date: b.Date}, b.msg.Date)
 	if b.Mailbox != p.box.ID {
-		out.FolderLabel = labelOf(f.Name)
+		out.FolderLabel = labelOf(p.v.lang, f.Name)
 	}
 	if p.use(b.Mailbox) == storage.Drafts {
 		out.Draft = href("/write", "draft", decimal(b.UID))

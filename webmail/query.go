@@ -53,7 +53,7 @@ func (q *query) asksFor(box *storage.Mailbox) bool {
 
 // hasName reports whether name is the folder's name or display label, ignoring case.
 func hasName(box *storage.Mailbox, name string) bool {
-	return strings.EqualFold(box.Name, name) || strings.EqualFold(labelOf(box.Name), name)
+	return strings.EqualFold(box.Name, name) || strings.EqualFold(labelOf(nil, box.Name), name)
 }
 
 // A parser parses the text of the search box. Its methods return a nil query for an empty term.

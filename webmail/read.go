@@ -49,7 +49,7 @@ func (v readHandler) showMessage() error {
 	o, err := v.openRequestedRaw()
 	if errors.Is(err, covey.NotFound) && v.r.FormValue("in") == "" { // typically the Back button after archiving
 		if here := v.r.FormValue("folder"); v.folderExists(here) {
-			v.flash(notice{Text: "That message is no longer in " + labelOf(here) + "."})
+			v.flash(notice{Text: "That message is no longer in " + labelOf(v.lang, here) + "."})
 			v.redirect(href("/", "folder", here))
 			return nil
 		}
@@ -70,7 +70,7 @@ func (v readHandler) showMessage() error {
 	if err != nil {
 		return err
 	}
-	page := messagePage{Folder: s.box.Name, Label: labelOf(s.box.Name), Use: useNames[mailbox.UseOf(&s.box)], Box: uint64(s.box.ID), UIDs: t.UIDs, Flagged: t.Flagged}
+	page := messagePage{Folder: s.box.Name, Label: labelOf(v.lang, s.box.Name), Use: useNames[mailbox.UseOf(&s.box)], Box: uint64(s.box.ID), UIDs: t.UIDs, Flagged: t.Flagged}
 	requested := briefOf(storage.Located{Mailbox: s.box.ID, UID: o.msg.UID}, &o.msg) // not nil: openRequestedRaw has decoded the summary
 	list, attached := []*brief{requested}, v.r.FormValue("in") != ""
 	if !attached {

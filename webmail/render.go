@@ -81,7 +81,8 @@ type pageData struct {
 
 	KeepDeleted string // how long deleted mail can be recovered, such as "7 days"; empty if it cannot
 
-	partial bool // render only the parts that a live update replaces
+	lang    *i18n.Language // set by the renderer
+	partial bool           // render only the parts that a live update replaces
 }
 
 // Unread returns the number of unread messages in the Inbox.
@@ -181,6 +182,7 @@ func (rd *renderer) execute(w io.Writer, layout string, v pageData) error {
 	if err != nil {
 		return err
 	}
+	v.lang = rd.lang
 	return t.ExecuteTemplate(w, layout, v)
 }
 

@@ -88,7 +88,7 @@ func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *htt
 	if route == "GET /write" && v.account.ReadOnly() && r.FormValue("draft") != "" {
 		need, handle = anyAccess, showDraftReadOnly
 	}
-	if err := need.check(session.Can()); err != nil {
+	if err := need.check(v.lang, session.Can()); err != nil {
 		v.fail(err)
 		return nil
 	}

@@ -42,7 +42,7 @@ func (v scheduleHandler) undo() error {
 	var uid covey.UID
 	switch action {
 	case "now":
-		if err := sendAs.check(v.session.Can()); err != nil {
+		if err := sendAs.check(v.lang, v.session.Can()); err != nil {
 			return err
 		}
 		d, result, sendErr := session.SendNow(ctx, number, id)

@@ -77,7 +77,7 @@ func (b *resultRows) row(c search.Candidate, params ...string) (row, bool, error
 		return row{}, false, err
 	}
 	r := rows[0]
-	r.Box, r.Badge, r.Selection = uint64(box.ID), labelOf(box.Name), folderUIDsText(uint64(box.ID), r.UIDs)
+	r.Box, r.Badge, r.Selection = uint64(box.ID), labelOf(b.v.lang, box.Name), folderUIDsText(uint64(box.ID), r.UIDs)
 	if err := b.spanFolders(&r, c); err != nil {
 		return row{}, false, err
 	}
@@ -131,7 +131,7 @@ func (b *resultRows) spanFolders(r *row, c search.Candidate) error {
 		}
 	}
 	if home != nil {
-		r.Badge, r.use = labelOf(home.Name), useNames[mailbox.UseOf(&home.Mailbox)]
+		r.Badge, r.use = labelOf(b.v.lang, home.Name), useNames[mailbox.UseOf(&home.Mailbox)]
 	}
 	return nil
 }

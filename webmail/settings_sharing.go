@@ -41,7 +41,7 @@ type delegateRow struct {
 }
 
 // Access describes the delegate's rights.
-func (d delegateRow) Access() string { return accessLabel(d.Rights) }
+func (d delegateRow) Access() string { return accessLabel(nil, d.Rights) }
 
 // delegates returns the accounts with which the user's mailbox is shared, sorted by address.
 func (v securityHandler) delegates() (rows []delegateRow, err error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/httpd"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/submission"
 )
@@ -80,10 +81,10 @@ func sharedLinks(v *request) (all, sidebar []sharedLink, err error) {
 	person := v.account.Actor()
 	list, err := httpd.SharedWith(v.r.Context(), v.s.cfg.Directory, person)
 	if v.account.Delegate != nil {
-		sidebar = append(sidebar, sharedLink{Address: person.Address.String(), URL: "/", Access: "Your mailbox", Unread: v.s.knownUnread(person)})
+		sidebar = append(sidebar, sharedLink{Address: person.Address.String(), URL: "/", Access: v.lang.T("Your mailbox"), Unread: v.s.knownUnread(person)})
 	}
 	for i, a := range list {
-		link := sharedLink{Address: a.Address.String(), URL: httpd.SharedPrefix(a.Address) + httpd.OpenPath, Access: accessLabel(a.Delegate.Rights)}
+		link := sharedLink{Address: a.Address.String(), URL: httpd.SharedPrefix(a.Address) + httpd.OpenPath, Access: accessLabel(v.lang, a.Delegate.Rights)}
 		if all = append(all, link); i < httpd.MaxCountedShares {
 			link.Unread = v.s.knownUnread(a)
 			sidebar = append(sidebar, link)
@@ -102,20 +103,21 @@ func (s *Server) knownUnread(a directory.Account) uint32 {
 // MoreShared reports whether the sidebar omits some of the shared mailboxes.
 func (v pageData) MoreShared() bool { return len(v.Shared) > httpd.MaxCountedShares }
 
-func accessLabel(r directory.Rights) string {
-	label := "Full access"
-	if r.ReadOnly {
-		label = "Read-only"
+func accessLabel(lang *i18n.Language, r directory.Rights) string {
+	switch {
+	case r.ReadOnly && r.SendAs:
+		return lang.T("Read-only, can send")
+	case r.ReadOnly:
+		return lang.T("Read-only, cannot send")
+	case r.SendAs:
+		return lang.T("Full access, can send")
 	}
-	if r.SendAs {
-		return label + ", can send"
-	}
-	return label + ", cannot send"
+	return lang.T("Full access, cannot send")
 }
 
 // Access describes the user's rights in the open shared mailbox.
 func (v pageData) Access() string {
-	return accessLabel(directory.Rights{ReadOnly: !v.Can.Change, SendAs: v.Can.Send})
+	return accessLabel(v.lang, directory.Rights{ReadOnly: !v.Can.Change, SendAs: v.Can.Send})
 }
 
 // openMailbox is the target of the account switcher. Package httpd has already started the session.
@@ -155,7 +157,7 @@ func (v draftHandler) keepsOthersEdits(f *composeForm) bool {
 	if !v.isShared() || !v.submission().EditedElsewhere(v.r.Context(), &f.Draft) {
 		return false
 	}
-	v.flash(notice{Text: "The draft was not discarded, because someone has edited it since you opened it.", Problem: true})
+	v.flash(notice{Text: v.lang.T("The draft was not discarded, because someone has edited it since you opened it."), Problem: true})
 	v.redirect(f.next)
 	return true
 }

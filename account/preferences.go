@@ -218,10 +218,12 @@ func (u *User) UpdatePreferences(ctx context.Context, change func(*Preferences))
 // A Language is a BCP 47 tag and the native name of that language.
 type Language struct{ Tag, Name string }
 
-// Languages returns the languages that a user can choose for dates and times.
+// Languages returns the languages that a user can choose for dates and times. The empty tag follows the
+// language of the page.
 func Languages() []Language {
 	return []Language{
-		{"", "English"}, {"en-US", "English (US)"}, {"cs", "Čeština"}, {"da", "Dansk"}, {"de", "Deutsch"}, {"de-CH", "Deutsch (Schweiz)"}, {"et", "Eesti"},
+		{"", "English"}, {"en-GB", "English (UK)"}, {"en-US", "English (US)"},
+		{"cs", "Čeština"}, {"da", "Dansk"}, {"de", "Deutsch"}, {"de-CH", "Deutsch (Schweiz)"}, {"et", "Eesti"},
 		{"el", "Ελληνικά"}, {"es", "Español"}, {"fr", "Français"}, {"ga", "Gaeilge"}, {"hr", "Hrvatski"}, {"is", "Íslenska"}, {"it", "Italiano"},
 		{"lv", "Latviešu"}, {"lt", "Lietuvių"}, {"hu", "Magyar"}, {"nl", "Nederlands"}, {"nb", "Norsk"}, {"pl", "Polski"}, {"pt", "Português"},
 		{"pt-BR", "Português (Brasil)"}, {"ro", "Română"}, {"sk", "Slovenčina"}, {"sl", "Slovenščina"}, {"fi", "Suomi"}, {"sv", "Svenska"}, {"tr", "Türkçe"},

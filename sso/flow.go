@@ -15,6 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
@@ -192,15 +193,21 @@ func (s *Service) logFailure(err error) error {
 
 // Explanation returns the HTTP status and the message for an error from Start, Finish or Link.
 func Explanation(err error) (status int, message string) {
+	status, text := explain(err)
+	return status, string(text)
+}
+
+// explain returns keys of the catalogs, so that webmail can translate an Explanation.
+func explain(err error) (int, i18n.Text) {
 	switch {
 	case errors.Is(err, ErrNotConfigured):
-		return http.StatusNotFound, "Single sign-on is not set up. Log in with your password."
+		return http.StatusNotFound, i18n.Text("Single sign-on is not set up. Log in with your password.")
 	case errors.Is(err, ErrExpired):
-		return http.StatusForbidden, "Your login timed out. Please log in again."
+		return http.StatusForbidden, i18n.Text("Your login timed out. Please log in again.")
 	case errors.Is(err, covey.Exists):
-		return http.StatusConflict, "That single sign-on account is already linked to another account."
+		return http.StatusConflict, i18n.Text("That single sign-on account is already linked to another account.")
 	case errors.Is(err, covey.Denied):
-		return http.StatusForbidden, "Single sign-on failed. Try again, or log in with your password."
+		return http.StatusForbidden, i18n.Text("Single sign-on failed. Try again, or log in with your password.")
 	}
-	return http.StatusServiceUnavailable, "Single sign-on is temporarily unavailable. Try again shortly, or log in with your password."
+	return http.StatusServiceUnavailable, i18n.Text("Single sign-on is temporarily unavailable. Try again shortly, or log in with your password.")
 }

@@ -3,15 +3,15 @@ package webmail
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
-	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/submission"
 	"github.com/covey-mail/covey/webmail/vcard"
 )
@@ -31,7 +31,7 @@ func (v contactsHandler) importContacts() error {
 	if err != nil {
 		return err
 	}
-	in := newContactImport(list)
+	in := newContactImport(v.lang, list)
 	for {
 		part, err := parts.NextPart()
 		if err == io.EOF { // a wrapped io.EOF means that the form was cut off
@@ -41,11 +41,11 @@ func (v contactsHandler) importContacts() error {
 			err = in.read(part)
 		}
 		if err != nil {
-			return importError(err)
+			return importError(v.lang, err)
 		}
 	}
 	if in.cards == 0 {
-		return importError(vcard.FormatError("The file has no contacts."))
+		return importError(v.lang, vcard.FormatError("The file has no contacts."))
 	}
 	// Finish the import even if the user closes the window now.
 	ctx, cancel := context.WithTimeout(v.s.baseCtx, importTimeout)
@@ -53,8 +53,9 @@ func (v contactsHandler) importContacts() error {
 	changed := in.Changed()
 	stored, err := v.user().PutContacts(ctx, changed)
 	if errors.Is(err, covey.Limit) {
-		return userError{Status: http.StatusTooManyRequests, Text: fmt.Sprintf("The import stopped after %d of %s because your account has reached a limit (%s).",
-			stored, textclean.Plural(len(changed), "contact"), covey.BoundOf(err, "too many records"))}
+		text := v.lang.N(len(changed), "The import stopped after {stored} of {n} contact because your account has reached a limit.",
+			"The import stopped after {stored} of {n} contacts because your account has reached a limit.", strconv.Itoa(stored))
+		return userError{Status: http.StatusTooManyRequests, Text: text + " " + v.lang.Error(err, "There are too many records.")}
 	}
 	if err != nil {
 		return err
@@ -64,15 +65,22 @@ func (v contactsHandler) importContacts() error {
 	return nil
 }
 
+// These entries translate a vcard.FormatError, which is finished English text like a covey.Bound.
+const (
+	_ = i18n.Text("error::The file has no contacts.")
+	_ = i18n.Text("error::The file has no vCards, and no CSV header row with an email column. Export your contacts as vCard (.vcf) or CSV.")
+	_ = i18n.Text("error::Line {0} of the file has a quotation mark that is not closed.")
+)
+
 // importError explains an error that occurred before anything was stored.
-func importError(err error) error {
-	const nothing = " Nothing was imported."
+func importError(lang *i18n.Language, err error) error {
+	nothing := " " + lang.T("Nothing was imported.")
 	var format vcard.FormatError
 	switch {
 	case errors.As(err, &format):
-		return userError{Status: http.StatusBadRequest, Text: format.Error() + nothing}
+		return userError{Status: http.StatusBadRequest, Text: lang.Error(covey.Bound(format), "") + nothing}
 	case errors.Is(err, account.ErrContactsFull):
-		return userError{Status: http.StatusTooManyRequests, Text: covey.BoundOf(err, "") + nothing}
+		return userError{Status: http.StatusTooManyRequests, Text: lang.Error(err, "") + nothing}
 	}
 	return bodyError(err)
 }
@@ -80,12 +88,13 @@ func importError(err error) error {
 // A contactImport reads vCard and CSV files into an account.Import.
 type contactImport struct {
 	*account.Import
+	lang           *i18n.Language
 	cards          int
 	assumedCharset bool // see vcard.Report
 }
 
-func newContactImport(existing []account.Contact) *contactImport {
-	return &contactImport{Import: account.NewImport(existing)}
+func newContactImport(lang *i18n.Language, existing []account.Contact) *contactImport {
+	return &contactImport{Import: account.NewImport(existing), lang: lang}
 }
 
 func (in *contactImport) read(r io.Reader) error {
@@ -101,25 +110,28 @@ func (in *contactImport) add(card vcard.Card) error {
 
 // String summarizes the import for the user.
 func (in *contactImport) String() string {
-	text := textclean.Plural(in.Added, "contact") + " added"
-	count := func(format string, n int) {
-		if n > 0 {
-			text += fmt.Sprintf(format, n)
-		}
+	counts := []string{in.lang.N(in.Added, "{n} contact added", "{n} contacts added")}
+	if in.Updated > 0 {
+		counts = append(counts, in.lang.N(in.Updated, "contacts::{n} updated", "{n} updated"))
 	}
-	count(", %d updated", in.Updated)
-	count(", %d skipped (no email address)", in.NoAddress)
-	count(", %d skipped (invalid address)", in.Invalid)
-	text += "."
-	count(" %d already in your contacts.", in.Unchanged)
+	if in.NoAddress > 0 {
+		counts = append(counts, in.lang.N(in.NoAddress, "contacts::{n} skipped (no email address)", "{n} skipped (no email address)"))
+	}
+	if in.Invalid > 0 {
+		counts = append(counts, in.lang.N(in.Invalid, "contacts::{n} skipped (invalid address)", "{n} skipped (invalid address)"))
+	}
+	text := in.lang.T("import result::{counts}.", strings.Join(counts, ", "))
+	if in.Unchanged > 0 {
+		text += " " + in.lang.N(in.Unchanged, "contacts::{n} already in your contacts.", "{n} already in your contacts.")
+	}
 	if in.BadAddress != "" {
-		text += fmt.Sprintf(" Invalid addresses were skipped, such as “%s”.", in.BadAddress)
+		text += " " + in.lang.T("Invalid addresses were skipped, such as “{address}”.", in.BadAddress)
 	}
 	if in.Shortened != "" {
-		text += fmt.Sprintf(" Contacts with too many addresses or too much text were shortened, such as “%s”.", in.Shortened)
+		text += " " + in.lang.T("Contacts with too many addresses or too much text were shortened, such as “{name}”.", in.Shortened)
 	}
 	if in.assumedCharset {
-		text += " The file is not in UTF-8, so it was read as Windows-1252. If names look wrong, delete those contacts, export the file as UTF-8 and import it again."
+		text += " " + in.lang.T("The file is not in UTF-8, so it was read as Windows-1252. If names look wrong, delete those contacts, export the file as UTF-8 and import it again.")
 	}
 	return text
 }

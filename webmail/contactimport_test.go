@@ -31,7 +31,7 @@ Typo,typo.example,
 		"4 contacts added, 1 updated, 1 skipped (no email address), 1 skipped (invalid address). 1 already in your contacts.",
 		"0 contacts added, 1 skipped (no email address), 1 skipped (invalid address). 6 already in your contacts.",
 	} {
-		in := newContactImport(list)
+		in := newContactImport(nil, list)
 		if err := in.read(strings.NewReader(file)); err != nil {
 			t.Fatal(err)
 		}
@@ -58,7 +58,7 @@ func TestImportReportsAssumedCharset(t *testing.T) {
 		"BEGIN:VCARD\nFN:Иван\nKEY;ENCODING=b:/w==\n":     false,
 		"Name,Email\nИван,i@a.example\n":                  false,
 	} {
-		in := newContactImport(nil)
+		in := newContactImport(nil, nil)
 		if err := in.read(strings.NewReader(file)); err != nil || strings.Contains(in.String(), "read as Windows-1252") != want {
 			t.Errorf("%q: %s, error %v", file, in, err)
 		}
@@ -70,7 +70,7 @@ func TestImportReportsShortenedContacts(t *testing.T) {
 	for i := range 11 {
 		card.Addresses = append(card.Addresses, fmt.Sprintf("a%d@a.example", i))
 	}
-	in := newContactImport(nil)
+	in := newContactImport(nil, nil)
 	if err := in.add(card); err != nil || !strings.Contains(in.String(), "were shortened, such as “Ann”") {
 		t.Errorf("%s, error %v", in, err)
 	}

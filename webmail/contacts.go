@@ -1,7 +1,6 @@
 package webmail
 
 import (
-	"fmt"
 	"mime"
 	"net/http"
 	"slices"
@@ -55,7 +54,7 @@ func (v contactsHandler) renderContacts(page *contactsPage, list []account.Conta
 	page.Contacts = slices.DeleteFunc(list, func(c account.Contact) bool {
 		return !strings.Contains(textclean.Fold(c.Name+"\n"+strings.Join(c.Addresses, "\n")+"\n"+c.Phone+"\n"+c.Note), want)
 	})
-	return v.show("contacts", "Contacts", "", *page)
+	return v.show("contacts", v.lang.T("Contacts"), "", *page)
 }
 
 // changeContact saves or deletes a contact.
@@ -73,7 +72,7 @@ func (v contactsHandler) changeContact() error {
 	if form.Get("do") == "delete" {
 		err := v.user().DeleteContact(v.r.Context(), c.ID)
 		if err == nil {
-			v.flash(notice{Text: "Contact deleted."})
+			v.flash(notice{Text: v.lang.T("Contact deleted.")})
 			v.redirect("/contacts")
 		}
 		return err
@@ -81,10 +80,10 @@ func (v contactsHandler) changeContact() error {
 	entered := c.Addresses
 	bad := c.Sanitize()
 	if bad != "" || c.Label() == "" {
-		page := contactsPage{Edit: c, Problem: "Enter a name or an email address."}
+		page := contactsPage{Edit: c, Problem: v.lang.T("Enter a name or an email address.")}
 		if bad != "" {
 			page.Edit.Addresses = entered // show them all again, including the invalid ones
-			page.Problem = fmt.Sprintf("“%s” is not a valid email address.", bad)
+			page.Problem = v.lang.T("“{address}” is not a valid email address.", bad)
 		}
 		list, err := v.user().Contacts(v.r.Context())
 		if err != nil {
@@ -96,7 +95,7 @@ func (v contactsHandler) changeContact() error {
 	if err := v.user().SaveContact(v.r.Context(), c); err != nil {
 		return err
 	}
-	v.flash(notice{Text: c.Label() + " was saved to your contacts."})
+	v.flash(notice{Text: v.lang.T("{name} was saved to your contacts.", c.Label())})
 	v.redirect("/contacts")
 	return nil
 }

@@ -6,12 +6,14 @@ import (
 	"compress/flate"
 	"errors"
 	"io"
+	"mime"
 	"net/http"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/migrate/mbox"
@@ -26,8 +28,12 @@ const (
 
 // incompleteNotice ends an mbox whose download failed. Aborting the response is not enough behind a
 // proxy that speaks HTTP/1.0, where it looks like the normal end.
-const incompleteNotice = "Subject: This download is incomplete\r\n\r\n" +
-	"The server could not read all of the folder. Messages are missing from this file. Download it again.\r\n"
+func incompleteNotice(lang *i18n.Language) string {
+	subject := mime.QEncoding.Encode("utf-8", lang.T("This download is incomplete"))
+	text := lang.T("The server could not read all of the folder. Messages are missing from this file. Download it again.")
+	return "Subject: " + subject + "\r\nMIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n" +
+		"Content-Transfer-Encoding: 8bit\r\n\r\n" + text + "\r\n"
+}
 
 // An exportHandler lets users download their mail.
 type exportHandler struct{ *request }
@@ -66,7 +72,7 @@ func (v exportHandler) showExport() error {
 func (v exportHandler) download() error {
 	release, ok := v.s.exportLimiter.Acquire(v.r.Context(), v.account.ID)
 	if !ok {
-		return userError{Status: http.StatusTooManyRequests, Text: "Your mail is already being downloaded. Wait for that to finish, then try again."}
+		return userError{Status: http.StatusTooManyRequests, Text: v.lang.T("Your mail is already being downloaded. Wait for that to finish, then try again.")}
 	}
 	defer release()
 	all, err := v.mailboxes()
@@ -141,7 +147,7 @@ func (v exportHandler) writeFolder(out io.Writer, f mailbox.Folder) error {
 	err := v.writeMessages(w, f.Name)
 	if err != nil && w.Flush() == nil {
 		_, _ = io.WriteString(out, "\n\n") // the caller aborts the response anyway
-		_ = w.Add(v.s.cfg.Now(), covey.Flags{}, strings.NewReader(incompleteNotice))
+		_ = w.Add(v.s.cfg.Now(), covey.Flags{}, strings.NewReader(incompleteNotice(v.lang)))
 	}
 	return cmp.Or(err, w.Flush())
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/sievestore"
 	"github.com/covey-mail/covey/storage"
@@ -72,7 +73,7 @@ func (v filtersHandler) showFilters() error {
 	active, _ := catalog.Active()
 	page := filtersPage{Version: version, Max: rules.MaxRules, Scripts: catalog.Scripts, Active: active.Name}
 	for i := range set {
-		row := describeRule(i+1, &set[i], choices)
+		row := describeRule(v.lang, i+1, &set[i], choices)
 		row.NoForwarding = !set[i].Forward.IsZero() && !v.s.cfg.Directory.UserForwarding()
 		page.List = append(page.List, row)
 	}
@@ -90,63 +91,69 @@ func (v filtersHandler) folderChoices() (list []folderChoice, err error) {
 	return list, err
 }
 
-func describeRule(n int, r *rules.Rule, folders []folderChoice) filterRow {
+func describeRule(lang *i18n.Language, n int, r *rules.Rule, folders []folderChoice) filterRow {
 	row := filterRow{N: n, Off: r.Off}
-	var conditions, actions []string
-	for _, c := range r.When {
-		conditions = append(conditions, describeCondition(c))
+	for i, c := range r.When {
+		condition := describeCondition(lang, c)
+		switch {
+		case i == 0:
+			row.Conditions = condition
+		case r.Any:
+			row.Conditions = lang.T("{conditions} or {condition}", row.Conditions, condition)
+		default:
+			row.Conditions = lang.T("{conditions} and {condition}", row.Conditions, condition)
+		}
 	}
-	separator := " and "
-	if r.Any {
-		separator = " or "
-	}
-	row.Conditions = strings.Join(conditions, separator)
+	var actions []string
 	if !r.Forward.IsZero() {
-		actions = append(actions, "forward to "+r.Forward.String())
+		actions = append(actions, lang.T("filter action::forward to {address}", r.Forward.String()))
 	}
 	if r.Delete {
-		actions = append(actions, "delete")
+		actions = append(actions, lang.T("filter action::delete"))
 	} else if r.Folder != "" {
-		actions = append(actions, "move to "+labelOf(nil, r.Folder))
+		actions = append(actions, lang.T("filter action::move to {folder}", labelOf(lang, r.Folder)))
 		if !slices.ContainsFunc(folders, func(f folderChoice) bool { return f.Name == r.Folder }) && !isDefaultFolder(r.Folder) {
 			row.MissingFolder = r.Folder
 		}
 	}
 	if r.Star {
-		actions = append(actions, "star")
+		actions = append(actions, lang.T("filter action::star"))
 	}
 	if r.Read {
-		actions = append(actions, "mark as read")
+		actions = append(actions, lang.T("filter action::mark as read"))
 	}
 	if len(actions) == 0 {
-		actions = append(actions, "keep in Inbox")
+		actions = append(actions, lang.T("filter action::keep in Inbox"))
 	}
 	if r.GoOn {
-		actions = append(actions, "also run later filters")
+		actions = append(actions, lang.T("filter action::also run later filters"))
 	}
 	row.Actions = strings.Join(actions, ", ")
 	return row
 }
 
-func describeCondition(c rules.Condition) string {
+func describeCondition(lang *i18n.Language, c rules.Condition) string {
 	i := slices.IndexFunc(partNames, func(p partName) bool { return p.Part == c.Part })
-	name, row := partNames[i].Name, newConditionRow(c)
+	name := lang.T(partNames[i].Name)
+	row := newConditionRow(c)
 	switch {
-	case c.Part == rules.Larger || c.Part == rules.Smaller:
-		return name + " " + row.Text
+	case c.Part == rules.Larger:
+		return lang.T("Larger than {size}", row.Text)
+	case c.Part == rules.Smaller:
+		return lang.T("Smaller than {size}", row.Text)
 	case c.Part == rules.Header && row.Text == "" && c.Not:
-		return "Header " + row.Header + " does not exist"
+		return lang.T("Header {name} does not exist", row.Header)
 	case c.Part == rules.Header && row.Text == "":
-		return "Header " + row.Header + " exists"
+		return lang.T("Header {name} exists", row.Header)
 	case row.Text == "":
 		return name
 	case c.Part == rules.Header:
-		name = "Header " + row.Header
+		name = lang.T("Header {name}", row.Header)
 	case c.Part == rules.Attachment:
-		name = "Attachment name"
+		name = lang.T("Attachment name")
 	}
 	i = slices.IndexFunc(comparisons, func(how comparison) bool { return how.Is == c.Is && how.Not == c.Not })
-	return name + " " + comparisons[i].Name + " “" + row.Text + "”"
+	return lang.T(comparisons[i].sentence, name, row.Text)
 }
 
 // isDefaultFolder reports whether name is a default folder, which delivery recreates if it is
@@ -178,7 +185,9 @@ func (v filtersHandler) changeFilters() error {
 	}
 	do := form.Get("do")
 	if do == "apply" {
-		return v.applyFilters(set, "Filters applied: ")
+		return v.applyFilters(set, func(matched int) string {
+			return v.lang.N(matched, "Filters applied: {n} message in the Inbox matched.", "Filters applied: {n} messages in the Inbox matched.")
+		})
 	}
 	if form.Get("version") != strconv.FormatUint(version, 10) || n > len(set) {
 		return covey.Errorf(covey.Conflict, "the filters have changed and are now at version %d", version)
@@ -192,7 +201,7 @@ func (v filtersHandler) changeFilters() error {
 	done, i := "", n-1
 	switch do {
 	case "delete":
-		set, done = slices.Delete(set, i, n), "Filter deleted."
+		set, done = slices.Delete(set, i, n), v.lang.T("Filter deleted.")
 	case "up":
 		if i > 0 {
 			set[i-1], set[i] = set[i], set[i-1]
@@ -216,13 +225,11 @@ func (v filtersHandler) changeFilters() error {
 	return nil
 }
 
-// applyFilters runs filters on the Inbox and shows a notice. The done parameter is its prefix.
-func (v filtersHandler) applyFilters(set rules.Set, done string) error {
+// applyFilters runs filters on the Inbox and shows a notice, which summary words for the number of matches.
+func (v filtersHandler) applyFilters(set rules.Set, summary func(matched int) string) error {
 	matched, err := v.user().ApplyFilters(v.r.Context(), set)
 	if err != nil {
 		return err
 	}
-	v.flash(notice{Text: done + messageCount(matched) + " in the Inbox matched."})
-	v.redirect("/settings/filters")
-	return nil
+	return v.saved(summary(matched))
 }

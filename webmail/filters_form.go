@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/internal/bytesize"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/storage"
@@ -36,22 +37,35 @@ type filterPage struct {
 // A partName is the label for something that a condition can test.
 type partName struct {
 	Part rules.Part
-	Name string
+	Name i18n.Text
 }
 
 var partNames = []partName{
-	{rules.From, "From"}, {rules.To, "To or Cc"}, {rules.Subject, "Subject"}, {rules.Body, "Body"}, {rules.List, "Mailing list"}, {rules.Header, "Header"},
-	{rules.Larger, "Larger than"}, {rules.Smaller, "Smaller than"}, {rules.Attachment, "Has attachment"}, {rules.NoAttachment, "Has no attachment"},
+	{rules.From, i18n.Text("filter field::From")},
+	{rules.To, i18n.Text("filter field::To or Cc")},
+	{rules.Subject, i18n.Text("filter field::Subject")},
+	{rules.Body, i18n.Text("filter field::Body")},
+	{rules.List, i18n.Text("filter field::Mailing list")},
+	{rules.Header, i18n.Text("filter field::Header")},
+	{rules.Larger, i18n.Text("filter field::Larger than")},
+	{rules.Smaller, i18n.Text("filter field::Smaller than")},
+	{rules.Attachment, i18n.Text("filter field::Has attachment")},
+	{rules.NoAttachment, i18n.Text("filter field::Has no attachment")},
 }
 
 // A comparison is a way to test a part against a text.
 type comparison struct {
-	Value, Name string
-	Is, Not     bool
+	Value    string
+	Name     i18n.Text
+	sentence i18n.Text // describes a condition
+	Is, Not  bool
 }
 
 var comparisons = []comparison{
-	{"has", "contains", false, false}, {"lacks", "does not contain", false, true}, {"is", "is", true, false}, {"isnot", "is not", true, true},
+	{"has", i18n.Text("filter comparison::contains"), i18n.Text("{field} contains “{text}”"), false, false},
+	{"lacks", i18n.Text("filter comparison::does not contain"), i18n.Text("{field} does not contain “{text}”"), false, true},
+	{"is", i18n.Text("filter comparison::is"), i18n.Text("{field} is “{text}”"), true, false},
+	{"isnot", i18n.Text("filter comparison::is not"), i18n.Text("{field} is not “{text}”"), true, true},
 }
 
 // A conditionRow is a condition as the form shows it.
@@ -194,22 +208,24 @@ func (v filtersHandler) saveFilter(set rules.Set, version uint64, n int) error {
 		set[n-1] = r
 	}
 	err = v.user().SetFilters(v.r.Context(), set, version)
-	if page.Problem = filterProblem(err); page.Problem != "" {
+	if page.Problem = filterProblem(v.lang, err); page.Problem != "" {
 		return v.filterForm(page)
 	} else if err != nil {
 		return err
 	}
 	if v.r.PostForm.Get("here") != "" {
 		r.Off = false
-		return v.applyFilters(rules.Set{r}, "Filter saved and applied: ")
+		return v.applyFilters(rules.Set{r}, func(matched int) string {
+			return v.lang.N(matched, "Filter saved and applied: {n} message in the Inbox matched.", "Filter saved and applied: {n} messages in the Inbox matched.")
+		})
 	}
-	return v.saved("Filter saved.")
+	return v.saved(v.lang.T("Filter saved."))
 }
 
 // filterProblem returns the text of an error that the user can correct, or "".
-func filterProblem(err error) string {
+func filterProblem(lang *i18n.Language, err error) string {
 	if errors.As(err, new(covey.Bound)) {
-		return covey.BoundOf(err, "") + "."
+		return lang.Error(err, "")
 	}
 	return ""
 }
@@ -219,15 +235,15 @@ func (v filtersHandler) checkFilter(page *filterPage) (problem string, err error
 	dir, r := v.s.cfg.Directory, &page.Rule
 	if page.Forward != "" {
 		if r.Forward, err = covey.ParseAddress(page.Forward); err != nil {
-			return "“" + page.Forward + "” is not a valid email address.", nil
+			return v.lang.T("“{address}” is not a valid email address.", page.Forward), nil
 		}
 	}
 	set := rules.Set{*r}
 	if set.UsesBodyOrNot() && !feature.BodyFilters.On(dir.Level()) {
-		return "Conditions on the body, “does not contain” and “is not” will be available when the server upgrade is complete.", nil
+		return v.lang.T("Conditions on the body, “does not contain” and “is not” will be available when the server upgrade is complete."), nil
 	}
 	if set.Extended() && !feature.ExtendedFilters.On(dir.Level()) {
-		return "Conditions on headers, size and attachments, forwarding and deleting will be available when the server upgrade is complete.", nil
+		return v.lang.T("Conditions on headers, size and attachments, forwarding and deleting will be available when the server upgrade is complete."), nil
 	}
 	if err = set.Check(); err == nil && page.Forward != "" {
 		// Forwarding would let someone at an unattended browser read future mail.
@@ -236,7 +252,7 @@ func (v filtersHandler) checkFilter(page *filterPage) (problem string, err error
 		}
 		err = dir.CheckFilterForward(v.r.Context(), v.account.Address, r.Forward)
 	}
-	if problem = filterProblem(err); problem != "" {
+	if problem = filterProblem(v.lang, err); problem != "" {
 		return problem, nil
 	}
 	return "", err

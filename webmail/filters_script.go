@@ -15,7 +15,7 @@ type scriptPage struct {
 	Name    string
 	Source  string
 	Active  bool
-	Problem string // why the script does not compile, if it does not
+	Problem *sieve.Error // why the script does not compile, if it does not
 }
 
 func (v filtersHandler) showScript(status int, name string) error {
@@ -29,8 +29,8 @@ func (v filtersHandler) showScript(status int, name string) error {
 	}
 	active, _ := catalog.Active()
 	page := scriptPage{Name: name, Source: strings.ToValidUTF8(string(src), "\uFFFD"), Active: active.Name == name}
-	if err := v.checkScript(src); err != nil {
-		page.Problem = err.Error()
+	if err := v.checkScript(src); err != nil && !errors.As(err, &page.Problem) {
+		return err
 	}
 	return v.renderSettings(status, "filter-script", page)
 }
@@ -62,12 +62,12 @@ func (v filtersHandler) activateScript(name string) error {
 	} else if err != nil {
 		return err
 	}
-	return v.saved("The script “" + name + "” now sorts your mail.")
+	return v.saved(v.lang.T("The script “{name}” now sorts your mail.", name))
 }
 
 func (v filtersHandler) deactivateScript() error {
 	if err := v.user().DeactivateScript(v.r.Context()); err != nil {
 		return err
 	}
-	return v.saved("Your filters now sort your mail.")
+	return v.saved(v.lang.T("Your filters now sort your mail."))
 }

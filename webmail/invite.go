@@ -27,6 +27,7 @@ type invitePage struct {
 // serveInvite shows the form for a GET, which mail scanners and link previews send too. Only a POST uses
 // up the link. That starts no session, so the user must then log in, with the second factor if any.
 func (s *Server) serveInvite(w http.ResponseWriter, r *http.Request) {
+	lang := browserLanguage(r)
 	r.Body = http.MaxBytesReader(w, r.Body, maxLoginForm)
 	page := invitePage{Token: r.FormValue(logon.InvitationField), MinLength: s.cfg.Directory.PasswordPolicy().MinLength}
 	ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
@@ -53,16 +54,16 @@ func (s *Server) serveInvite(w http.ResponseWriter, r *http.Request) {
 	case kind == covey.Denied:
 		status, page = http.StatusNotFound, invitePage{}
 	case kind == covey.Invalid:
-		status, page.Reason = http.StatusUnprocessableEntity, covey.BoundOf(err, "The password contains invalid characters")+"."
+		status, page.Reason = http.StatusUnprocessableEntity, lang.Error(err, "The password contains invalid characters.")
 	case kind == covey.Limit:
-		status, page.Reason = http.StatusTooManyRequests, "Too many attempts. Try again in a minute."
+		status, page.Reason = http.StatusTooManyRequests, lang.T("Too many attempts. Try again in a minute.")
 	case kind == covey.Unknown:
-		status, page.Reason = http.StatusServiceUnavailable, "The server could not confirm that your password was saved. Try again. If the link then no longer works, log in with this password."
+		status, page.Reason = http.StatusServiceUnavailable, lang.T("The server could not confirm that your password was saved. Try again. If the link then no longer works, log in with this password.")
 	default:
-		status, page.Reason = http.StatusServiceUnavailable, "The server is temporarily unavailable, and nothing was changed. Try again shortly."
+		status, page.Reason = http.StatusServiceUnavailable, lang.T("The server is temporarily unavailable, and nothing was changed. Try again shortly.")
 		s.log.Warn("cannot process an invitation", "err", err)
 	}
-	s.rendererFor(nil, browserLanguage(r)).render(originOnly{w}, r, status, pageData{name: "invite", Title: "Choose your password", Page: page})
+	s.rendererFor(nil, lang).render(originOnly{w}, r, status, pageData{name: "invite", Title: lang.T("Choose your password"), Page: page})
 }
 
 // originOnly keeps a page's URL out of the Referer header, also of requests to this site, which a proxy

@@ -53,38 +53,40 @@ func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
 
 // showLoginError shows the login form again with an error, or asks for the two-factor code.
 func (s *Server) showLoginError(w http.ResponseWriter, r *http.Request, page loginPage, err error) {
+	lang := browserLanguage(r)
 	status := http.StatusForbidden
 	var needsCode *logon.NeedsCode
 	switch kind := covey.KindOf(err); {
 	case errors.As(err, &needsCode):
 		status, page.Proof = http.StatusOK, needsCode.Proof
 	case kind == covey.Denied && page.Proof != "":
-		page.Reason = "That code is incorrect or has already been used."
+		page.Reason = lang.T("That code is incorrect or has already been used.")
 	case kind == covey.Denied:
-		page.Reason = "Incorrect email address or password."
+		page.Reason = lang.T("Incorrect email address or password.")
 	case kind == covey.Limit:
-		status, page.Reason = http.StatusTooManyRequests, "Too many attempts. Try again in a minute."
+		status, page.Reason = http.StatusTooManyRequests, lang.T("Too many attempts. Try again in a minute.")
 	case errors.Is(err, directory.ErrMigrating):
-		status, page.Reason = http.StatusServiceUnavailable, "Your mail is being moved to this server. Try again later."
+		status, page.Reason = http.StatusServiceUnavailable, lang.T("Your mail is being moved to this server. Try again later.")
 	case kind == covey.Exists && page.Link != nil:
 		s.showOIDCError(w, r, page.Next, err)
 		return
 	case kind == covey.Conflict:
-		page.Proof, page.Reason = "", "Your login timed out. Please log in again."
+		page.Proof, page.Reason = "", lang.T("Your login timed out. Please log in again.")
 	default:
-		status, page.Reason = http.StatusServiceUnavailable, "Login is temporarily unavailable. Try again shortly."
+		status, page.Reason = http.StatusServiceUnavailable, lang.T("Login is temporarily unavailable. Try again shortly.")
 		s.log.Warn("cannot process login", "err", err)
 	}
 	s.renderLogin(w, r, status, page)
 }
 
 func (s *Server) renderLogin(w http.ResponseWriter, r *http.Request, status int, page loginPage) {
+	lang := browserLanguage(r)
 	page.Provider = s.cfg.SSO.Name()
 	name := "login"
 	if page.Proof != "" {
 		name = "login-code"
 	}
-	s.rendererFor(nil, browserLanguage(r)).render(w, r, status, pageData{name: name, Title: "Log in", Page: page})
+	s.rendererFor(nil, lang).render(w, r, status, pageData{name: name, Title: lang.T("Log in"), Page: page})
 }
 
 func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, page *loginPage) error {
@@ -112,16 +114,17 @@ func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, page *logi
 // redirectToLogin responds to a request without a valid session. A POST gets an error page instead
 // of a redirect, so that the browser keeps the form data and resubmits it on reload.
 func (s *Server) redirectToLogin(w http.ResponseWriter, r *http.Request) {
+	lang := browserLanguage(r)
 	to := "/login"
 	if next := inMailbox(r, r.URL.RequestURI()); r.Method == http.MethodGet && next != "/" {
 		to += "?next=" + url.QueryEscape(next)
 	}
 	if r.Method == http.MethodPost && r.URL.Path != "/logout" {
-		text := "Your session has expired, so nothing was changed. Log in from another tab, then reload this page to resubmit what you entered."
+		text := lang.T("Your session has expired, so nothing was changed. Log in from another tab, then reload this page to resubmit what you entered.")
 		if strings.HasPrefix(r.URL.Path, "/settings/password") || r.URL.Path == "/settings/logins" { // these requests end sessions, so this may be a retry of one that succeeded
-			text = "Your session has ended, but your change may have been saved. To check, log in from another tab. If you set a new password, use that one."
+			text = lang.T("Your session has ended, but your change may have been saved. To check, log in from another tab. If you set a new password, use that one.")
 		}
-		s.rendererFor(nil, browserLanguage(r)).renderError(w, r, userError{Status: http.StatusForbidden, LogIn: true, Text: text})
+		s.rendererFor(nil, lang).renderError(w, r, userError{Status: http.StatusForbidden, LogIn: true, Text: text})
 		return
 	}
 	http.Redirect(w, r, to, http.StatusSeeOther)
@@ -138,17 +141,18 @@ func (v securityHandler) logOut() error {
 
 // showHTTPError implements httpd.Route.Error.
 func (s *Server) showHTTPError(w http.ResponseWriter, r *http.Request, err error) {
+	lang := browserLanguage(r)
 	page := userError{Status: http.StatusForbidden}
 	switch {
 	case errors.Is(err, httpd.ErrNoSession):
 		s.redirectToLogin(w, r)
 		return
 	case errors.Is(err, httpd.ErrCrossOrigin):
-		page.Text = "This request was blocked because it came from another website."
+		page.Text = lang.T("This request was blocked because it came from another website.")
 	case errors.Is(err, httpd.ErrTLSRequired):
-		page.Text = "Webmail is only available over HTTPS."
+		page.Text = lang.T("Webmail is only available over HTTPS.")
 	default:
-		page = userError{Status: http.StatusServiceUnavailable, Text: "Your mailbox is temporarily unavailable. Go back and try again; it is safe to repeat your last action."}
+		page = userError{Status: http.StatusServiceUnavailable, Text: lang.T("Your mailbox is temporarily unavailable. Go back and try again; it is safe to repeat your last action.")}
 	}
-	s.rendererFor(nil, browserLanguage(r)).renderError(w, r, page)
+	s.rendererFor(nil, lang).renderError(w, r, page)
 }

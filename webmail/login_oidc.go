@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/sso"
 )
@@ -44,7 +45,7 @@ func (s *Server) finishOIDC(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case errors.Is(err, covey.Denied):
-		page.Reason = "Your account is disabled or cannot use webmail. Contact your administrator."
+		page.Reason = browserLanguage(r).T("Your account is disabled or cannot use webmail. Contact your administrator.")
 		s.renderLogin(w, r, http.StatusForbidden, page)
 	case err != nil:
 		s.showLoginError(w, r, page, err)
@@ -57,7 +58,7 @@ func (s *Server) finishOIDC(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) showOIDCError(w http.ResponseWriter, r *http.Request, next string, err error) {
 	status, reason := sso.Explanation(err)
-	s.renderLogin(w, r, status, loginPage{Next: next, Reason: reason})
+	s.renderLogin(w, r, status, loginPage{Next: next, Reason: browserLanguage(r).T(i18n.Text(reason))})
 }
 
 // A confirmation is the data for the template "confirm", which asks for the current password.
@@ -81,7 +82,7 @@ func (v securityHandler) confirmation() (c confirmation, err error) {
 
 // renderWithConfirmation is renderSettings for a page that uses the template "confirm".
 func (v securityHandler) renderWithConfirmation(status int, name string, page any) (err error) {
-	data := settingsPage(v.r.URL.Path, name, page)
+	data := settingsPage(v.lang, v.r.URL.Path, name, page)
 	if data.Confirm, err = v.confirmation(); err != nil {
 		return err
 	}

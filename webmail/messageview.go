@@ -275,7 +275,7 @@ func (p *threadRenderer) fill(out *messageView, msg *brief, required bool) error
 		out.subject, out.Preview, header, prefix = textclean.Line(h.SubjectText(), maxSubject), "", nil, nil
 	} else {
 		decision := inbound.ReadReport(prefix).Decision
-		out.SpamReason, out.MailingList = spamReason(decision, out.Spam), spamHandler{p.v}.offeredList(decision, header)
+		out.SpamReason, out.MailingList = spamReason(p.v.lang, decision, out.Spam), spamHandler{p.v}.offeredList(decision, header)
 		if out.Draft == "" {
 			out.Colleague, out.Reply = colleagueOf(header, prefix), h.InReplyTo != ""
 		}

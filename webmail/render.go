@@ -29,7 +29,8 @@ var pages embed.FS
 // pageIncludes lists, for some pages, the other pages whose templates they use.
 var pageIncludes = map[string][]string{
 	"pages/compose.html":            {"pages/editor.html"},
-	"pages/settings-mail.html":      {"pages/editor.html"},
+	"pages/settings.html":           {"pages/language.html"},
+	"pages/settings-mail.html":      {"pages/editor.html", "pages/language.html"},
 	"pages/settings-signature.html": {"pages/editor.html"},
 
 	"pages/message.html": {"pages/list.html"},

@@ -23,19 +23,19 @@ type tab struct {
 }
 
 // tabs returns the settings pages in display order.
-func tabs() []tab {
+func tabs(lang *i18n.Language) []tab {
 	return []tab{
-		{URL: "/settings", Label: "Profile"},
-		{URL: "/settings/mail", Label: "Mail"},
-		{URL: "/settings/filters", Label: "Filters"},
-		{URL: "/settings/spam", Label: "Spam"},
-		{URL: "/settings/vacation", Label: "Vacation"},
-		{URL: "/settings/forwarding", Label: "Forwarding"},
-		{URL: "/settings/sharing", Label: "Sharing"},
-		{URL: "/settings/password", Label: "Password"},
-		{URL: "/settings/logins", Label: "Sessions"},
-		{URL: "/settings/clients", Label: "Devices"},
-		{URL: "/settings/export", Label: "Export"},
+		{URL: "/settings", Label: lang.T("Profile")},
+		{URL: "/settings/mail", Label: lang.T("settings::Mail")},
+		{URL: "/settings/filters", Label: lang.T("Filters")},
+		{URL: "/settings/spam", Label: lang.T("settings::Spam")},
+		{URL: "/settings/vacation", Label: lang.T("Vacation")},
+		{URL: "/settings/forwarding", Label: lang.T("Forwarding")},
+		{URL: "/settings/sharing", Label: lang.T("Sharing")},
+		{URL: "/settings/password", Label: lang.T("Password")},
+		{URL: "/settings/logins", Label: lang.T("Sessions")},
+		{URL: "/settings/clients", Label: lang.T("Devices")},
+		{URL: "/settings/export", Label: lang.T("settings::Export")},
 	}
 }
 
@@ -44,17 +44,17 @@ func (v *request) showSettings(name string, page any) error { return v.renderSet
 
 // renderSettings is like showSettings but takes a status code, for showing a rejected form again.
 func (v *request) renderSettings(status int, name string, page any) error {
-	return v.render(status, "", settingsPage(v.r.URL.Path, name, page))
+	return v.render(status, "", settingsPage(v.lang, v.r.URL.Path, name, page))
 }
 
 // settingsPage returns the data for a page, with the tab for path selected.
-func settingsPage(path, name string, page any) pageData {
-	all := tabs()
-	title := "Settings"
+func settingsPage(lang *i18n.Language, path, name string, page any) pageData {
+	all := tabs(lang)
+	title := lang.T("Settings")
 	for i := range all {
 		below := i > 0 && strings.HasPrefix(path, all[i].URL+"/")
 		if all[i].URL == path || below {
-			all[i].Current, title = true, all[i].Label+" – Settings"
+			all[i].Current, title = true, lang.T("{tab} – Settings", all[i].Label)
 		}
 	}
 	return pageData{name: name, Title: title, Page: page, Settings: all}
@@ -114,7 +114,7 @@ func (v settingsHandler) saveProfile() error {
 	if err := v.s.cfg.Directory.SetInfo(v.r.Context(), v.account.Address, fields...); err != nil {
 		return err
 	}
-	return v.saved("Profile saved.")
+	return v.saved(v.lang.T("Profile saved."))
 }
 
 // A mailPage is the data for the mail settings form.
@@ -190,7 +190,7 @@ func (v settingsHandler) saveMailSettings() error {
 	if err == nil {
 		err = v.saveSignatures(page.Main, page.Aliases)
 	}
-	if problem, ok := settingsProblem(err); ok {
+	if problem, ok := settingsProblem(v.lang, err); ok {
 		page.Problem = problem.Text
 		return v.mailForm(problem.Status, page)
 	}
@@ -202,12 +202,12 @@ func (v settingsHandler) saveMailSettings() error {
 }
 
 // settingsProblem reports whether the user can fix err by changing the form, and explains it.
-func settingsProblem(err error) (userError, bool) {
+func settingsProblem(lang *i18n.Language, err error) (userError, bool) {
 	switch covey.KindOf(err) {
 	case covey.Invalid:
-		return userError{Status: http.StatusBadRequest, Text: covey.BoundOf(err, "These settings are not valid.")}, true
+		return userError{Status: http.StatusBadRequest, Text: lang.Error(err, "These settings are not valid.")}, true
 	case covey.TooBig:
-		return userError{Status: http.StatusRequestEntityTooLarge, Text: covey.BoundOf(err, "These settings are too large.")}, true
+		return userError{Status: http.StatusRequestEntityTooLarge, Text: lang.Error(err, "These settings are too large.")}, true
 	}
 	return userError{}, false
 }

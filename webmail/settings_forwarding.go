@@ -36,13 +36,13 @@ func (v securityHandler) showForwarding() error {
 	page := forwardingPage{KeepCopy: f.KeepCopy || len(f.To) == 0}
 	switch {
 	case f.SetBy == directory.SetBySource:
-		page.Locked = "Your forwarding is managed by your administrator."
+		page.Locked = v.lang.T("Your forwarding is managed by your administrator.")
 	case !dir.UserForwarding() && f.SetBy == directory.SetByUser:
-		page.Locked, f.To = "Your administrator has turned off forwarding.", nil
+		page.Locked, f.To = v.lang.T("Your administrator has turned off forwarding."), nil
 	case !dir.UserForwarding():
-		page.Locked = "Only your administrator can change forwarding."
+		page.Locked = v.lang.T("Only your administrator can change forwarding.")
 	case !feature.Forwarding.On(dir.Level()):
-		page.Locked = "Forwarding will be available when the server upgrade is complete."
+		page.Locked = v.lang.T("Forwarding will be available when the server upgrade is complete.")
 	}
 	names := make([]string, len(f.To))
 	for i, to := range f.To {
@@ -52,11 +52,11 @@ func (v securityHandler) showForwarding() error {
 	page.Shown = page.To
 	for _, t := range targets {
 		if t.Missing {
-			page.Problem = "Your mail is not forwarded to " + t.Address.String() + ", because that account has been removed."
+			page.Problem = v.lang.T("Your mail is not forwarded to {address}, because that account has been removed.", t.Address.String())
 		}
 	}
 	if len(f.To) > 0 && f.SetBy == directory.SetByUser && dir.SendHold(c.ID).Active() {
-		page.Problem = "Your mail is not forwarded while your outbound mail is on hold. It stays in your mailbox."
+		page.Problem = v.lang.T("Your mail is not forwarded while your outbound mail is on hold. It stays in your mailbox.")
 	}
 	return v.renderWithConfirmation(http.StatusOK, "settings-forwarding", page)
 }
@@ -74,7 +74,7 @@ func (v securityHandler) saveForwarding() error {
 	for text := range strings.FieldsFuncSeq(page.To, func(c rune) bool { return c == ',' || c == ';' || unicode.IsSpace(c) }) {
 		to, err := covey.ParseAddress(text)
 		if err != nil {
-			return reject("“" + text + "” is not a valid email address.")
+			return reject(v.lang.T("“{address}” is not a valid email address.", text))
 		}
 		if f.To = append(f.To, to); len(f.To) > directory.MaxForwards {
 			break // SetForwarding reports the limit
@@ -92,18 +92,18 @@ func (v securityHandler) saveForwarding() error {
 		return err
 	} else if !stale.IsZero() {
 		page.Shown = ""
-		return reject(stale.String() + " now belongs to someone else. Delete the address, or save again to forward to its new owner.")
+		return reject(v.lang.T("{address} now belongs to someone else. Delete the address, or save again to forward to its new owner.", stale.String()))
 	}
 	err := v.s.cfg.Directory.SetForwarding(v.r.Context(), v.account.Address, f)
 	switch {
 	case errors.As(err, new(covey.Bound)):
-		return reject("Not saved: " + covey.BoundOf(err, "") + ".")
+		return reject(v.lang.T("Not saved: {reason}", v.lang.Error(err, "")))
 	case err != nil:
 		return err
 	case len(f.To) == 0:
-		return v.saved("Forwarding is off.")
+		return v.saved(v.lang.T("Forwarding is off."))
 	}
-	return v.saved("Forwarding is on.")
+	return v.saved(v.lang.T("Forwarding is on."))
 }
 
 // reassignedForward returns one of the addresses that got a new owner after the form showed it, or the

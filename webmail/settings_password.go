@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/logon"
 )
@@ -45,7 +46,7 @@ type choice struct {
 }
 
 // protocolName returns the label for a protocol.
-func protocolName(protocol string) string {
+func protocolName(lang *i18n.Language, protocol string) string {
 	switch protocol {
 	case "imap":
 		return "IMAP"
@@ -56,7 +57,7 @@ func protocolName(protocol string) string {
 	case "submission":
 		return "SMTP"
 	case Service:
-		return "Browser"
+		return lang.T("Browser")
 	}
 	return protocol
 }
@@ -84,7 +85,7 @@ func (v securityHandler) renderPasswords(status int, page passwordPage) error {
 			}
 			var names []string
 			for _, protocol := range p.Protocols {
-				names = append(names, protocolName(protocol))
+				names = append(names, protocolName(v.lang, protocol))
 			}
 			row.Protocols = strings.Join(names, ", ")
 			page.Apps = append(page.Apps, row)
@@ -92,7 +93,7 @@ func (v securityHandler) renderPasswords(status int, page passwordPage) error {
 	}
 	if page.Protocols == nil {
 		for _, protocol := range logon.AppProtocols() {
-			page.Protocols = append(page.Protocols, choice{protocol, protocolName(protocol), protocol != "pop3"})
+			page.Protocols = append(page.Protocols, choice{protocol, protocolName(v.lang, protocol), protocol != "pop3"})
 		}
 	}
 	return v.renderWithConfirmation(status, "settings-password", page)
@@ -131,7 +132,7 @@ func (v securityHandler) changePasswords() error {
 		if err := v.s.cfg.Logon.RemoveAppPassword(v.r.Context(), v.account, v.r.PostForm.Get("name")); err != nil {
 			return err
 		}
-		return v.saved("App password revoked.")
+		return v.saved(v.lang.T("App password revoked."))
 	case "off":
 		if reason, err := v.confirmPassword(); reason != "" || err != nil {
 			return v.rejectForm(do, reason, err)
@@ -139,7 +140,7 @@ func (v securityHandler) changePasswords() error {
 		if err := v.s.cfg.Logon.RemoveSecondFactor(v.r.Context(), v.account); err != nil {
 			return err
 		}
-		return v.saved("Two-factor authentication is off.")
+		return v.saved(v.lang.T("Two-factor authentication is off."))
 	}
 	return covey.Errorf(covey.Invalid, "unknown action")
 }
@@ -152,16 +153,16 @@ func (v securityHandler) confirmPassword() (reason string, err error) {
 	case err != nil:
 		return "", err
 	case c.LogInURL != "":
-		return "Nothing was changed, because your last login was too long ago.", nil
+		return v.lang.T("Nothing was changed, because your last login was too long ago."), nil
 	case c.NoPassword:
 		return "", nil
 	}
 	err = v.s.cfg.Logon.Confirm(v.r.Context(), v.s.http.LogonConn(v.client), v.account, v.r.PostForm.Get("old"))
 	switch covey.KindOf(err) {
 	case covey.Denied:
-		return "Incorrect password.", nil
+		return v.lang.T("Incorrect password."), nil
 	case covey.Limit:
-		return "Too many incorrect passwords. Try again in a minute.", nil
+		return v.lang.T("Too many incorrect passwords. Try again in a minute."), nil
 	}
 	return "", err
 }
@@ -173,12 +174,12 @@ func (v securityHandler) changePassword() error {
 	reason := ""
 	switch {
 	case c.NoPassword: // a password would still work after the provider has disabled the user
-		reason = "Only your administrator can set a password for this account."
+		reason = v.lang.T("Only your administrator can set a password for this account.")
 	case newPassword != f.Get("again"):
-		reason = "The new passwords do not match."
+		reason = v.lang.T("The new passwords do not match.")
 	case err == nil:
 		if err = v.s.cfg.Directory.CheckNewPassword(v.r.Context(), v.account.Address, "", newPassword); errors.Is(err, covey.Invalid) {
-			reason, err = covey.BoundOf(err, "")+".", nil
+			reason, err = v.lang.Error(err, "The password contains invalid characters."), nil
 		}
 	}
 	if reason == "" && err == nil {
@@ -194,9 +195,9 @@ func (v securityHandler) changePassword() error {
 	// The change has invalidated every session, so this browser needs a new one.
 	if err := v.session.Reset(v.w, v.r); err != nil {
 		v.s.log.Warn("cannot start a new session after a password change", "account", v.account.Address.String(), "err", err)
-		return userError{Status: 503, Text: "Your password has been changed. Log in again with the new password."}
+		return userError{Status: 503, Text: v.lang.T("Your password has been changed. Log in again with the new password.")}
 	}
-	return v.saved("Your password has been changed. Remember to update it in your mail clients.")
+	return v.saved(v.lang.T("Your password has been changed. Remember to update it in your mail clients."))
 }
 
 func (v securityHandler) addAppPassword() error {
@@ -206,14 +207,14 @@ func (v securityHandler) addAppPassword() error {
 	f := v.r.PostForm
 	page := passwordPage{FailedForm: "add", Name: textclean.Line(f.Get("name"), directory.MaxAuthenticatorName)}
 	for _, protocol := range logon.AppProtocols() {
-		page.Protocols = append(page.Protocols, choice{protocol, protocolName(protocol), slices.Contains(f["for"], protocol)})
+		page.Protocols = append(page.Protocols, choice{protocol, protocolName(v.lang, protocol), slices.Contains(f["for"], protocol)})
 	}
 	var err error
 	switch {
 	case page.Name == "":
-		page.Reason = "Enter a name, such as the name of the device."
+		page.Reason = v.lang.T("Enter a name, such as the name of the device.")
 	case len(f["for"]) == 0:
-		page.Reason = "Select at least one protocol."
+		page.Reason = v.lang.T("Select at least one protocol.")
 	default:
 		page.Reason, err = v.confirmPassword()
 	}
@@ -226,10 +227,10 @@ func (v securityHandler) addAppPassword() error {
 	secret, err := v.s.cfg.Logon.AddAppPassword(v.r.Context(), v.account, page.Name, f["for"])
 	switch {
 	case errors.Is(err, covey.Exists):
-		page.Reason = "An app password with that name already exists. To replace it, revoke it first."
+		page.Reason = v.lang.T("An app password with that name already exists. To replace it, revoke it first.")
 		return v.renderPasswords(409, page)
 	case errors.Is(err, covey.Limit):
-		page.Reason = "You have reached the limit of app passwords. Revoke one first."
+		page.Reason = v.lang.T("You have reached the limit of app passwords. Revoke one first.")
 		return v.renderPasswords(429, page)
 	case err != nil:
 		return err

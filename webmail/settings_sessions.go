@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/fixedtext"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/logon/history"
 )
@@ -26,11 +26,11 @@ type loginsPage struct {
 
 // A login is an active session, or a group of similar logins or failures from one IP address.
 type login struct {
-	Client      string // the browser or protocol
-	AppPassword string // the name of the app password, if one was used
-	Delegate    string // who logged in, if it was not the owner
-	Mailbox     string // the shared mailbox that the owner opened, if any
-	From        string
+	Client      string     // the browser or protocol
+	AppPassword string     // the name of the app password, if one was used
+	Delegate    string     // who logged in, if it was not the owner
+	Mailbox     string     // the shared mailbox that the owner opened, if any
+	From        netip.Addr // zero for a Unix socket
 	First, Last time.Time
 	Times       int
 	Reason      string
@@ -49,17 +49,17 @@ func (v securityHandler) showLogins() error {
 	browsers := slices.Clone(page.Open)
 	for node, logons := range nodes {
 		for i := range logons.Open {
-			row := loginOf(&logons.Open[i])
+			row := loginOf(v.lang, &logons.Open[i])
 			if n := logons.Open[i].Session; n != 0 { // older versions cannot end a single session
 				row.Session = node.String() + " " + strconv.FormatUint(n, 10)
 			}
 			page.Open = append(page.Open, row)
 		}
-		mergeLogins(past, logons.Past)
-		mergeLogins(failed, logons.Failed)
+		mergeLogins(v.lang, past, logons.Past)
+		mergeLogins(v.lang, failed, logons.Failed)
 	}
 	for _, row := range browsers { // do not list the login of an active session as a past one
-		kind := login{Client: protocolName(Service), Delegate: row.Delegate, From: row.From}
+		kind := login{Client: protocolName(v.lang, Service), Delegate: row.Delegate, From: row.From}
 		if group, ok := past[kind]; ok {
 			if group.Times--; group.Times > 0 {
 				past[kind] = group
@@ -75,7 +75,7 @@ func (v securityHandler) showLogins() error {
 	}
 	for _, list := range []*[]login{&page.Open, &page.Past, &page.Failed} {
 		slices.SortFunc(*list, func(a, b login) int {
-			return cmp.Or(compareBool(b.Current, a.Current), b.Last.Compare(a.Last), b.First.Compare(a.First), cmp.Compare(a.Client+a.From, b.Client+b.From))
+			return cmp.Or(compareBool(b.Current, a.Current), b.Last.Compare(a.Last), b.First.Compare(a.First), cmp.Compare(a.Client, b.Client), a.From.Compare(b.From))
 		})
 		*list = (*list)[:min(len(*list), maxLoginRows)]
 	}
@@ -93,9 +93,9 @@ func compareBool(a, b bool) int {
 }
 
 // mergeLogins adds one node's history to the map, combining similar entries from one IP address.
-func mergeLogins(all map[login]login, list []history.Logon) {
+func mergeLogins(lang *i18n.Language, all map[login]login, list []history.Logon) {
 	for i := range list {
-		row := loginOf(&list[i])
+		row := loginOf(lang, &list[i])
 		kind := login{Client: row.Client, AppPassword: row.AppPassword, Delegate: row.Delegate, Mailbox: row.Mailbox, From: row.From, Reason: row.Reason}
 		if prev, ok := all[kind]; ok {
 			row.Times += prev.Times
@@ -110,27 +110,26 @@ func mergeLogins(all map[login]login, list []history.Logon) {
 	}
 }
 
-func loginOf(l *history.Logon) login {
-	row := login{Client: protocolName(l.Protocol), AppPassword: l.AppPassword, Delegate: l.Delegate, Mailbox: l.Mailbox, From: remoteName(l.Remote), First: l.First, Last: l.Last, Times: l.Times, Reason: l.Reason}
-	if row.Reason == fixedtext.WrongProof {
-		row.Reason = "wrong password"
+func loginOf(lang *i18n.Language, l *history.Logon) login {
+	return login{
+		Client: protocolName(lang, l.Protocol), AppPassword: l.AppPassword, Delegate: l.Delegate, Mailbox: l.Mailbox,
+		From: l.Remote, First: l.First, Last: l.Last, Times: l.Times, Reason: loginFailure(lang, l.Reason),
 	}
-	return row
 }
 
-// remoteName formats a client's IP address. The zero value stands for a Unix socket.
-func remoteName(a netip.Addr) string {
-	if !a.IsValid() {
-		return "the server itself"
+// Label names the session for a screen reader.
+func (l login) Label() string {
+	if l.Delegate == "" {
+		return l.Client
 	}
-	return a.String()
+	return l.Delegate + ", " + l.Client
 }
 
 // browserSessions returns a page that lists the account's browser sessions.
 func (v securityHandler) browserSessions() (page loginsPage, err error) {
 	sessions, err := v.session.List(v.r.Context())
 	for _, s := range sessions {
-		row := login{Client: browserName(s.UserAgent), From: remoteName(s.Remote), First: s.Started, Last: s.Renewed, Times: 1, Session: s.Key}
+		row := login{Client: browserName(v.lang, s.UserAgent), From: s.Remote, First: s.Started, Last: s.Renewed, Times: 1, Session: s.Key}
 		if !s.Delegate.IsZero() {
 			row.Delegate = s.Delegate.String()
 		}
@@ -143,7 +142,7 @@ func (v securityHandler) browserSessions() (page loginsPage, err error) {
 }
 
 // browserName shortens a User-Agent to a name such as "Firefox on Linux".
-func browserName(agent string) string {
+func browserName(lang *i18n.Language, agent string) string {
 	pick := func(names ...string) string {
 		for i := 0; i < len(names); i += 2 {
 			if strings.Contains(agent, names[i]) {
@@ -157,11 +156,11 @@ func browserName(agent string) string {
 	system := pick("Windows", "Windows", "Android", "Android", "iPhone", "iPhone", "iPad", "iPad", "Mac OS", "macOS", "CrOS", "ChromeOS", "Linux", "Linux")
 	switch {
 	case name == "":
-		return cmp.Or(textclean.Line(agent, 40), "Browser")
+		return cmp.Or(textclean.Line(agent, 40), lang.T("Browser"))
 	case system == "":
 		return name
 	}
-	return name + " on " + system
+	return lang.T("{browser} on {system}", name, system)
 }
 
 // endSessions ends one session, or all except the current one.
@@ -177,14 +176,14 @@ func (v securityHandler) endSessions() error {
 		if err := v.s.cfg.Directory.EndLogons(ctx, v.account.Address); err != nil {
 			return err
 		}
-		return v.saved("All other sessions have been logged out. Mail clients with a saved password will log in again.")
+		return v.saved(v.lang.T("All other sessions have been logged out. Mail clients with a saved password will log in again."))
 	}
 	id, number, isMailClient := strings.Cut(session, " ")
 	if !isMailClient {
 		if err := v.session.Revoke(ctx, session); err != nil {
 			return err
 		}
-		return v.saved("The session has been logged out.")
+		return v.saved(v.lang.T("The session has been logged out."))
 	}
 	node, err := covey.ParseNodeID(id)
 	n, nerr := strconv.ParseUint(number, 10, 64)
@@ -194,5 +193,5 @@ func (v securityHandler) endSessions() error {
 	if err := v.s.cfg.Logins.EndSession(ctx, node, v.account.ID, n); err != nil && !errors.Is(err, covey.NotFound) {
 		return err
 	}
-	return v.saved("The session has been logged out. To stop that mail client from logging in again, change or revoke the password it uses.")
+	return v.saved(v.lang.T("The session has been logged out. To stop that mail client from logging in again, change or revoke the password it uses."))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/i18n"
 )
 
 // Sharing changes who has access to a user's mailbox, and records that in the audit log.
@@ -41,7 +42,7 @@ type delegateRow struct {
 }
 
 // Access describes the delegate's rights.
-func (d delegateRow) Access() string { return accessLabel(nil, d.Rights) }
+func (d delegateRow) Access(lang *i18n.Language) string { return accessLabel(lang, d.Rights) }
 
 // delegates returns the accounts with which the user's mailbox is shared, sorted by address.
 func (v securityHandler) delegates() (rows []delegateRow, err error) {
@@ -66,9 +67,9 @@ func findDelegate(rows []delegateRow, address string) int {
 func (v securityHandler) sharingLocked() string {
 	switch {
 	case v.s.cfg.Sharing == nil:
-		return "Only your administrator can share this mailbox."
+		return v.lang.T("Only your administrator can share this mailbox.")
 	case !feature.Sharing.On(v.s.cfg.Directory.Level()):
-		return "Sharing will be available when the server upgrade is complete."
+		return v.lang.T("Sharing will be available when the server upgrade is complete.")
 	}
 	return ""
 }
@@ -110,12 +111,12 @@ func (v securityHandler) changeSharing() error {
 	i := findDelegate(rows, entered.Address)
 	if form.Get("do") == "remove" { // needs no password, so that nothing delays locking someone out
 		if i < 0 {
-			return v.saved("Access removed.")
+			return v.saved(v.lang.T("Access removed."))
 		}
 		if err := v.s.cfg.Sharing.UnshareOwnMailbox(v.r.Context(), v.account, v.client.Remote, rows[i].Address); err != nil && !errors.Is(err, covey.NotFound) {
 			return err
 		}
-		return v.saved(rows[i].Address + " no longer has access to your mailbox.")
+		return v.saved(v.lang.T("{address} no longer has access to your mailbox.", rows[i].Address))
 	}
 	page := sharingPage{Delegates: rows, Form: entered, Editing: i >= 0}
 	if page.Problem, err = v.share(&page); err != nil {
@@ -124,7 +125,20 @@ func (v securityHandler) changeSharing() error {
 	if page.Problem != "" {
 		return v.renderSharing(http.StatusBadRequest, page)
 	}
-	return v.saved("Shared with " + entered.Address + ": " + strings.ToLower(entered.Access()) + ".")
+	return v.saved(v.sharedText(entered))
+}
+
+// sharedText confirms the rights that a delegate was given.
+func (v securityHandler) sharedText(d delegateRow) string {
+	switch {
+	case d.ReadOnly && d.SendAs:
+		return v.lang.T("Shared with {address}: read-only, can send.", d.Address)
+	case d.ReadOnly:
+		return v.lang.T("Shared with {address}: read-only, cannot send.", d.Address)
+	case d.SendAs:
+		return v.lang.T("Shared with {address}: full access, can send.", d.Address)
+	}
+	return v.lang.T("Shared with {address}: full access, cannot send.", d.Address)
 }
 
 // share applies the form of a page, or returns the reason for rejecting it.
@@ -132,14 +146,14 @@ func (v securityHandler) share(page *sharingPage) (problem string, err error) {
 	delegate, err := covey.ParseAddress(page.Form.Address)
 	switch {
 	case err != nil && strings.Count(page.Form.Address, "@") > 1:
-		return "Enter one address at a time.", nil
+		return v.lang.T("Enter one address at a time."), nil
 	case err != nil:
-		return "Enter the full email address of an account.", nil
+		return v.lang.T("Enter the full email address of an account."), nil
 	case delegate.Key() == v.account.Address.Key():
-		return "That is your own address.", nil
+		return v.lang.T("That is your own address."), nil
 	case !page.Editing && !strings.EqualFold(delegate.Domain, v.account.Address.Domain):
 		// Other domains may belong to other customers, so the reply must not depend on their accounts.
-		return "You can share with accounts at " + v.account.Address.Domain + ". For other domains, ask your administrator.", nil
+		return v.lang.T("You can share with accounts at {domain}. For other domains, ask your administrator.", v.account.Address.Domain), nil
 	}
 	if problem, err = v.confirmPassword(); problem != "" || err != nil {
 		return problem, err
@@ -147,9 +161,9 @@ func (v securityHandler) share(page *sharingPage) (problem string, err error) {
 	err = v.s.cfg.Sharing.ShareOwnMailbox(v.r.Context(), v.account, v.client.Remote, delegate.String(), page.Form.Rights)
 	switch {
 	case errors.Is(err, covey.NotFound):
-		return "There is no account " + delegate.String() + ". Enter the address that the person logs in with.", nil
+		return v.lang.T("There is no account {address}. Enter the address that the person logs in with.", delegate.String()), nil
 	case errors.As(err, new(covey.Bound)):
-		return "Not saved: " + covey.BoundOf(err, "") + ".", nil
+		return v.lang.T("Not saved: {reason}", v.lang.Error(err, "")), nil
 	}
 	return "", err
 }

@@ -57,13 +57,13 @@ func (f *signatureField) read(form url.Values) (err error) {
 func (v settingsHandler) signatureFields(s account.Signatures) (main signatureField, aliases []signatureField) {
 	for _, a := range v.user().Aliases() {
 		f := signatureField{
-			Name: "signature:" + a.String(), Label: "Signature for " + a.String(), alias: a,
-			Unsigned: "unsigned:" + a.String(), Hint: "Leave this empty to use your main signature.",
+			Name: "signature:" + a.String(), Label: v.lang.T("Signature for {address}", a.String()), alias: a,
+			Unsigned: "unsigned:" + a.String(), Hint: v.lang.T("Leave this empty to use your main signature."),
 		}
 		f.Signature, f.Own = s.Alias(a)
 		aliases = append(aliases, f)
 	}
-	return signatureField{Signature: s.Main(), Name: "signature", Label: "Signature"}, aliases
+	return signatureField{Signature: s.Main(), Name: "signature", Label: v.lang.T("Signature")}, aliases
 }
 
 // aliasSignatures returns the signatures in the fields, by address.
@@ -108,21 +108,21 @@ func (v settingsHandler) delegateSignature() error {
 		return err
 	}
 	page := delegateSignaturePage{Field: signatureField{
-		Name: "signature", Label: "Your signature", Unsigned: "unsigned", Hint: "Leave this empty to use the mailbox's signature.",
+		Name: "signature", Label: v.lang.T("Your signature"), Unsigned: "unsigned", Hint: v.lang.T("Leave this empty to use the mailbox's signature."),
 	}}
 	page.Field.Signature, page.Field.Own = signatures.Delegate()
 	status := http.StatusOK
 	if v.r.Method == http.MethodPost {
 		if err = v.saveDelegateSignature(&page.Field); err == nil {
-			return v.saved("Signature saved.")
+			return v.saved(v.lang.T("Signature saved."))
 		}
-		problem, ok := settingsProblem(err)
+		problem, ok := settingsProblem(v.lang, err)
 		if !ok {
 			return err
 		}
 		status, page.Problem = problem.Status, problem.Text
 	}
-	return v.render(status, "", pageData{name: "settings-signature", Title: "Your signature", Page: page})
+	return v.render(status, "", pageData{name: "settings-signature", Title: v.lang.T("Your signature"), Page: page})
 }
 
 func (v settingsHandler) saveDelegateSignature(f *signatureField) error {

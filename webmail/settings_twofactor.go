@@ -33,7 +33,7 @@ func (v securityHandler) divertToEnrollment(route string) bool {
 	case err != nil:
 		v.fail(err)
 	case must && v.r.Method == http.MethodPost: // a redirect would look like success to an autosave
-		v.showError(http.StatusForbidden, "Your administrator requires two-factor authentication. Set it up in another tab, then try again.")
+		v.showError(http.StatusForbidden, v.lang.T("Your administrator requires two-factor authentication. Set it up in another tab, then try again."))
 	case must:
 		http.Redirect(v.w, v.r, path, http.StatusSeeOther) // in the user's own mailbox
 	}
@@ -74,14 +74,14 @@ func (v securityHandler) enableTwoFactor() error {
 	recovery, err := v.s.cfg.Logon.AddSecondFactor(v.r.Context(), v.account, secret, v.r.PostForm.Get("code"))
 	switch {
 	case errors.Is(err, covey.Denied):
-		return v.renderTwoFactor(403, secret, "That code is incorrect. Check that the clock on your device is set correctly.")
+		return v.renderTwoFactor(403, secret, v.lang.T("That code is incorrect. Check that the clock on your device is set correctly."))
 	case err != nil:
 		return err
 	}
 	page := twoFactorPage{Recovery: recovery}         // show the codes even if Reset fails: they cannot be shown again
 	if err := v.session.Reset(v.w, v.r); err != nil { // the other sessions were started without a code
 		v.s.log.Warn("cannot end other sessions after enabling two-factor authentication", "account", v.account.Address.String(), "err", err)
-		page.Reason = "Other browsers may still be logged in. You can log them out on the Sessions tab."
+		page.Reason = v.lang.T("Other browsers may still be logged in. You can log them out on the Sessions tab.")
 	}
 	return v.showSettings("settings-twofactor", page)
 }

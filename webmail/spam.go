@@ -1,12 +1,13 @@
 package webmail
 
 import (
+	"cmp"
 	"net/http"
-	"strings"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/junk"
@@ -65,14 +66,14 @@ func (v spamHandler) changeSpam() error {
 	}
 	ctx, form := v.r.Context(), v.r.PostForm
 	var err error
-	text := "Settings saved."
+	text := v.lang.T("Settings saved.")
 	switch sender, list := form.Get("sender"), junk.List(form.Get("do")); {
 	case form.Has("remove"):
-		err, text = junk.Forget(ctx, v.mail, form.Get("remove")), "Sender removed."
+		err, text = junk.Forget(ctx, v.mail, form.Get("remove")), v.lang.T("Sender removed.")
 	case form.Get("do") == "allow-list", form.Get("do") == "remove-list":
 		text, err = v.changeMailingList()
 	case list == junk.Block:
-		err, text = junk.SetList(ctx, v.mail, junk.User, list, sender), "Sender blocked."
+		err, text = junk.SetList(ctx, v.mail, junk.User, list, sender), v.lang.T("Sender blocked.")
 	case list == junk.Allow:
 		if err = junk.SetList(ctx, v.mail, junk.User, list, sender); err == nil {
 			text = v.allowedText(sender)
@@ -86,7 +87,7 @@ func (v spamHandler) changeSpam() error {
 	}
 	if kind := covey.KindOf(err); kind == covey.Invalid || kind == covey.Limit {
 		return v.spamForm(http.StatusBadRequest, spamPage{
-			Problem: strings.TrimSuffix(covey.BoundOf(err, "This change could not be saved"), ".") + ".", Entered: textclean.Line(form.Get("sender"), 320),
+			Problem: v.lang.Error(err, "This change could not be saved."), Entered: textclean.Line(form.Get("sender"), 320),
 		})
 	}
 	if err != nil {
@@ -94,9 +95,9 @@ func (v spamHandler) changeSpam() error {
 	}
 	if next := form.Get("next"); next != "" { // from a button on a message
 		if form.Has("sender") {
-			text = "Blocked " + textclean.Line(form.Get("sender"), 320) + "."
+			text = v.lang.T("Blocked {sender}.", textclean.Line(form.Get("sender"), 320))
 		}
-		v.flash(notice{Text: text + " You can undo this in Settings, under Spam."})
+		v.flash(notice{Text: text + " " + v.lang.T("You can undo this in Settings, under Spam.")})
 		v.redirect(webui.LocalPath(next))
 		return nil
 	}
@@ -108,47 +109,58 @@ func (v spamHandler) allowedText(sender string) string {
 	if v.s.cfg.Junk != nil {
 		switch entry, owner, _ := v.s.cfg.Junk.Blocked(v.r.Context(), v.mail, sender); owner { // the change is saved either way
 		case junk.Operator:
-			return "Saved, but this sender stays blocked because your administrator blocked " + entry + "."
+			return v.lang.T("Saved, but this sender stays blocked because your administrator blocked {sender}.", entry)
 		case junk.User:
-			return "Saved, but this sender stays blocked because you blocked " + entry + "."
+			return v.lang.T("Saved, but this sender stays blocked because you blocked {sender}.", entry)
 		}
 	}
-	return "Sender allowed."
+	return v.lang.T("Sender allowed.")
 }
 
 // spamReason explains why a message is in Spam, or why it is suspect although it was not filed there.
 // It returns "" for other messages.
-func spamReason(d inbound.Decision, inSpam bool) string {
+func spamReason(lang *i18n.Language, d inbound.Decision, inSpam bool) string {
+	filed, suspect := spamTexts(d)
+	sender := cmp.Or(textclean.Line(d.Detail, 320), lang.T("who was blocked::this sender"))
 	switch {
 	case inSpam && d.Spam:
-		return "This message is in Spam because " + spamCause(d) + "."
+		return lang.T(filed, sender)
 	case inSpam:
-		return "This message was put in Spam by you, one of your filters or a mail client."
+		return lang.T("This message was put in Spam by you, one of your filters or a mail client.")
 	case d.Spam && !d.Junk && !d.Forged(): // a forgery has its own warning
-		return "This message may be spam: " + spamCause(d) + "."
+		return lang.T(suspect, sender)
 	}
 	return ""
 }
 
-func spamCause(d inbound.Decision) string {
-	detail := textclean.Line(d.Detail, 320)
+// spamTexts returns the explanations for a message that is in Spam, and for one that is not.
+func spamTexts(d inbound.Decision) (filed, suspect i18n.Text) {
 	switch d.Reason {
 	case inbound.ReasonDMARC:
-		return "it failed the sender verification that its domain requires"
+		return i18n.Text("This message is in Spam because it failed the sender verification that its domain requires."),
+			i18n.Text("This message may be spam: it failed the sender verification that its domain requires.")
 	case inbound.ReasonAmbiguousFrom:
-		return "its sender could not be identified"
+		return i18n.Text("This message is in Spam because its sender could not be identified."),
+			i18n.Text("This message may be spam: its sender could not be identified.")
 	case inbound.ReasonBlocked:
-		return strings.TrimSpace("you blocked " + detail)
+		return i18n.Text("This message is in Spam because you blocked {sender}."),
+			i18n.Text("This message may be spam: you blocked {sender}.")
 	case inbound.ReasonOperatorBlock:
-		return strings.TrimSpace("your administrator blocked " + detail)
+		return i18n.Text("This message is in Spam because your administrator blocked {sender}."),
+			i18n.Text("This message may be spam: your administrator blocked {sender}.")
 	case inbound.ReasonMarked:
-		return "you reported an earlier message from this sender as spam"
+		return i18n.Text("This message is in Spam because you reported an earlier message from this sender as spam."),
+			i18n.Text("This message may be spam: you reported an earlier message from this sender as spam.")
 	case inbound.ReasonDNSBL:
-		return "it came from a server that is known to send spam"
+		return i18n.Text("This message is in Spam because it came from a server that is known to send spam."),
+			i18n.Text("This message may be spam: it came from a server that is known to send spam.")
 	case inbound.ReasonSignals:
-		return "it has several signs of spam, such as a forged sender or a misconfigured server"
+		return i18n.Text("This message is in Spam because it has several signs of spam, such as a forged sender or a misconfigured server."),
+			i18n.Text("This message may be spam: it has several signs of spam, such as a forged sender or a misconfigured server.")
 	case inbound.ReasonFilter:
-		return "it is similar to messages that were reported as spam"
+		return i18n.Text("This message is in Spam because it is similar to messages that were reported as spam."),
+			i18n.Text("This message may be spam: it is similar to messages that were reported as spam.")
 	}
-	return "a spam filter identified it as spam"
+	return i18n.Text("This message is in Spam because a spam filter identified it as spam."),
+		i18n.Text("This message may be spam: a spam filter identified it as spam.")
 }

@@ -31,7 +31,7 @@ func (v spamHandler) changeMailingList() (string, error) {
 		return "", err
 	}
 	if form.Get("do") == "remove-list" {
-		return "Mailing list removed.", list.Remove(ctx, v.mail)
+		return v.lang.T("Mailing list removed."), list.Remove(ctx, v.mail)
 	}
-	return "Allowed new mail from the list " + list.ID + ".", list.Add(ctx, v.mail)
+	return v.lang.T("Allowed new mail from the list {list}.", list.ID), list.Add(ctx, v.mail)
 }

@@ -67,24 +67,24 @@ func (v settingsHandler) saveVacation() error {
 		reply.Until = reply.Until.AddDate(0, 0, 1) // the last day is included
 	}
 	if page.First != "" && !first || page.Last != "" && !last {
-		page.Problem = "Enter dates in the format 2024-12-31."
+		page.Problem = v.lang.T("Enter dates in the format 2024-12-31.")
 		return v.vacationForm(page)
 	}
 	if reply.On && last && !reply.Until.After(v.s.cfg.Now()) {
-		page.Problem = "The last day is in the past."
+		page.Problem = v.lang.T("The last day is in the past.")
 		return v.vacationForm(page)
 	}
 	if _, err := reply.Encode(); errors.As(err, new(covey.Bound)) {
-		page.Problem = covey.BoundOf(err, "") + "."
+		page.Problem = v.lang.Error(err, "")
 		return v.vacationForm(page)
 	}
 	if err := v.user().SetVacation(v.r.Context(), reply); err != nil {
 		return err
 	}
 	if reply.On {
-		return v.saved("The vacation reply is on.")
+		return v.saved(v.lang.T("The vacation reply is on."))
 	}
-	return v.saved("The vacation reply is off.")
+	return v.saved(v.lang.T("The vacation reply is off."))
 }
 
 // A vacationBanner is the reminder that pages show while the vacation reply is being sent.
@@ -122,7 +122,7 @@ func (v settingsHandler) endVacation() error {
 	if err != nil {
 		return err
 	}
-	v.flash(notice{Text: "The vacation reply is off."})
+	v.flash(notice{Text: v.lang.T("The vacation reply is off.")})
 	v.redirect(webui.LocalPath(v.r.PostForm.Get("return")))
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 func TestStoredLoginFailuresAreShown(t *testing.T) {
 	for stored, want := range map[string]string{"wrong SCRAM proof": "wrong password", "wrong password": "wrong password", "wrong code": "wrong code"} {
-		if got := loginOf(&history.Logon{Reason: stored}).Reason; got != want {
+		if got := loginOf(nil, &history.Logon{Reason: stored}).Reason; got != want {
 			t.Errorf("%q is shown as %q, want %q", stored, got, want)
 		}
 	}

@@ -39,15 +39,7 @@ type composePage struct {
 
 // Scripts returns the scripts that enhance the form, in the order in which they must run.
 func (p *composePage) Scripts() []string {
-	return []string{"recipients.js", "richtext.js", "editor.js", "rich.js", "quote.js", "signature.js", "write.js"}
-}
-
-// A textColor is a choice in the formatting editor.
-type textColor struct{ Name, Value string }
-
-// textColors returns colors that have a contrast of at least 4.5 on white.
-func textColors() []textColor {
-	return []textColor{{"Gray", "#6b7075"}, {"Red", "#c5221f"}, {"Orange", "#b45309"}, {"Green", "#137333"}, {"Blue", "#1a56c4"}, {"Purple", "#7b1fa2"}}
+	return append(editorScripts(), "recipients.js", "rich.js", "quote.js", "signature.js", "write.js")
 }
 
 // Recipients returns the address field with the given label.

@@ -140,7 +140,7 @@ func (rd *renderer) variant(zone *time.Location, lang *i18n.Language) *renderer 
 	shared := sync.OnceValues(func() (*template.Template, error) {
 		base := webui.Templates(rd.assets).Funcs(lang.Funcs()).Funcs(template.FuncMap{
 			"when": rd.shortTime, "date": rd.longTime, "newID": submission.NewID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-			"selection": selectionText, "part": folderUIDsText, "textColors": textColors,
+			"selection": selectionText, "part": folderUIDsText, "textColors": textColors, "editorScripts": editorScripts,
 			"scriptTexts": sync.OnceValue(func() string { return lang.ForScripts(scriptSource()) }),
 		})
 		return rd.extend(base, "pages/base.html", "pages/fresh.html", "pages/confirm.html")

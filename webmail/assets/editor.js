@@ -1,4 +1,4 @@
-// The formatting editor for messages (rich.js) and signatures (signatureform.js): its toolbar, pasting,
+// The formatting editor for messages (rich.js) and signatures (signatureform.js): its toolbar, its keys,
 // and the HTML that it posts. The server sanitizes that HTML.
 "use strict";
 (() => {
@@ -18,6 +18,8 @@
 		for (const e of rich.querySelectorAll("[style], [data-style]")) {
 			recorded.cssText = e.dataset.style ?? "";
 			const changed = ["color", "fontWeight", "fontStyle", "textDecorationLine"].filter((name) => e.style[name] !== recorded[name]);
+			const cleared = ["backgroundColor", "fontFamily", "fontSize"].filter((name) => recorded[name] && !e.style[name]);
+			changed.push(...cleared);
 			for (const name of changed) {
 				if (name === "color" && e.style.color && !palette.includes(e.style.color)) e.style.color = recorded.color;
 				recorded[name] = e.style[name];
@@ -30,72 +32,18 @@
 		return tag.replace(/ ([^\s="]+)="[^"]*"/g, (all, name) => /^(style|data-src|data-cid)$/.test(name) ? "" : name === "src" && src ? ` src="${src}"` : all);
 	});
 
-	// isDataTable reports whether a table holds data, and is not just the layout of a web page or newsletter.
-	const dataTables = new WeakMap();
-	const isDataTable = (table) => {
-		if (!dataTables.has(table)) dataTables.set(table, !table.querySelector("table") && table.role !== "presentation" && table.querySelectorAll("td, th").length > 1);
-		return dataTables.get(table);
-	};
-	// tablePart copies an element of a table. The attributes draw a plain grid in every mail client.
-	const tablePart = (n) => {
-		const e = document.createElement(n.tagName);
-		const align = n.getAttribute("style")?.match(/text-align: ?(left|center|right)/)?.[1] ?? n.align;
-		const attributes = n.tagName === "TABLE" ? {border: 1, cellspacing: 0, cellpadding: 4, rules: "all"} : {colspan: n.colSpan > 1 && n.colSpan, rowspan: n.rowSpan > 1 && n.rowSpan, align};
-		for (const [name, value] of Object.entries(attributes)) if (value || value === 0) e.setAttribute(name, value);
-		return e;
+	// insert inserts an element's content with a single command, which is one step for Undo.
+	const insert = (rich, content) => {
+		const nextLine = content.lastChild.nodeName === "TABLE" ? "<div><br></div>" : ""; // to continue on
+		rich.focus();
+		run("insertHTML", content.innerHTML + nextLine);
+		applyStyles(rich);
 	};
 
-	// isPreformatted reports whether a pasted element keeps its spaces and line breaks, given whether its parent does.
-	const isPreformatted = (n, inherited) => {
-		const value = n.getAttribute("style")?.match(/white-space(?:-collapse)?: *([a-z-]+)/)?.[1];
-		return value ? /^(pre|break-spaces)/.test(value) : n.tagName === "PRE" || inherited && n.tagName !== "TABLE";
+	const clearFormatting = () => {
+		run("removeFormat");
+		if (/^h\d$/.test(document.queryCommandValue("formatBlock"))) run("formatBlock", "div");
 	};
-	const keepSpaces = (line) => richText.lineElement(line).textContent;
-	const preformatted = (text) => text.split("\n").flatMap((line) => [document.createElement("br"), keepSpaces(line)]).slice(1);
-
-	// sanitize reduces pasted nodes to the elements that the editor supports. The image function returns
-	// the element for an image, given its data: URL and alternative text.
-	const sanitize = (nodes, image, pre = false) => {
-		const out = document.createDocumentFragment();
-		for (const n of nodes) {
-			if (n.nodeType === Node.TEXT_NODE) for (const part of pre ? preformatted(n.data) : [n.data]) out.append(part);
-			if (n.nodeType !== Node.ELEMENT_NODE || /^(SCRIPT|STYLE|TITLE|TEMPLATE|SVG|svg)$/.test(n.tagName)) continue;
-			const tag = {STRONG: "b", B: "b", EM: "i", I: "i", UL: "ul", OL: "ol", LI: "li", BLOCKQUOTE: "blockquote", BR: "br", P: "div", DIV: "div", PRE: "div", TR: "div",
-				H1: "div", H2: "div", H3: "div", H4: "div", H5: "div", H6: "div", S: "s", DEL: "del", STRIKE: "s", U: "u", SUB: "sub", SUP: "sup", FONT: n.color && "font"}[n.tagName];
-			const inTable = /^(TABLE|CAPTION|THEAD|TBODY|TFOOT|TR|TD|TH)$/.test(n.tagName) && isDataTable(n.closest("table"));
-			if (!inTable && /^T[DH]$/.test(n.tagName) && n.previousElementSibling) out.append(" ");
-			if (n.tagName === "IMG" && n.src.startsWith("data:") && imageType.test(n.src)) out.append(image(n.src, n.alt));
-			const link = n.tagName === "A" && /^(https?|mailto):/i.test(n.href);
-			const e = inTable ? tablePart(n) : link ? Object.assign(document.createElement("a"), {href: n.href}) : tag && !/font-weight: ?normal/.test(n.getAttribute("style")) ? document.createElement(tag) : out;
-			if (tag === "ol" || tag === "li") for (const name of ["start", "reversed", "type", "value"]) if (n.hasAttribute(name)) e.setAttribute?.(name, n.getAttribute(name));
-			if (tag === "font") e.setAttribute?.("color", n.color);
-			let inner = sanitize(n.childNodes, image, isPreformatted(n, pre));
-			for (const [style, name] of [[/font-weight: ?(bold|[6-9]00)/, "b"], [/font-style: ?italic/, "i"], [/line-through/, "s"], [/text-decoration[^;]*underline/, "u"], [/vertical-align: ?super/, "sup"], [/vertical-align: ?sub/, "sub"]]) { // word processors use inline styles, which have no effect on this page
-				if (!style.test(n.getAttribute("style")) || tag === name || !n.textContent.trim() || inTable && !/^T[DH]$/.test(n.tagName)) continue;
-				const mark = document.createElement(name);
-				mark.append(inner);
-				inner = mark;
-			}
-			e.append(inner);
-			if (e !== out) out.append(e);
-		}
-		return out;
-	};
-
-	const insert = (...nodes) => {
-		const div = document.createElement("div");
-		div.append(...nodes);
-		run("insertHTML", div.innerHTML + (div.lastElementChild?.matches("table") ? "<div><br></div>" : "")); // a line to continue on
-	};
-	// insertText keeps runs of spaces, and tabs as spaces. Browsers keep a tab with a style attribute, which serialize removes.
-	const insertText = (text) => run("insertText", text.split("\n").map(keepSpaces).join("\n"));
-	// readClipboard returns what a paste event offers. Its images are empty unless they are all that it has.
-	const readClipboard = ({clipboardData}) => {
-		const source = clipboardData.getData("text/html"), plain = clipboardData.getData("text/plain"), files = [...clipboardData.files];
-		const areImages = !plain && files.every((f) => f.size && imageType.test(f.type)); // spreadsheets also offer their cells as an image
-		return {plain, page: source ? new DOMParser().parseFromString(source, "text/html").body : null, images: areImages ? files : []};
-	};
-
 	// setColor colors the selection. Without a color, it restores the default.
 	const setColor = (rich, color) => {
 		rich.style.color = getComputedStyle(rich).color; // in dark mode, the default changes when the last color goes
@@ -115,11 +63,11 @@
 		for (let n = before - offset(); n > 0 && selection.isCollapsed && offset() < before; n--) selection.modify("move", "forward", "character");
 	};
 	const addLink = () => {
-		const to = prompt("Link address:", "https://");
-		if (to) run("createLink", /^(https?:|mailto:)/i.test(to) ? to : (to.includes("@") ? "mailto:" : "https://") + to);
+		const to = prompt(tr("Link address:"), "https://");
+		if (to) run("createLink", /^(https?:|mailto:|tel:)/i.test(to) ? to : (to.includes("@") ? "mailto:" : "https://") + to);
 	};
 
-	// create makes an element editable and connects its toolbar. It returns a function that returns the HTML.
+	// create makes an element editable and connects its toolbar. It returns the editor.
 	const create = (rich, tools, label) => {
 		for (const [name, value] of Object.entries({contenteditable: "true", role: "textbox", "aria-multiline": "true", "aria-label": label})) rich.setAttribute(name, value);
 		run("styleWithCSS", false);
@@ -132,9 +80,16 @@
 		};
 		const showState = () => { for (const b of tools.querySelectorAll("[aria-pressed]")) b.ariaPressed = document.queryCommandState(b.dataset.do); };
 		for (const type of ["input", "keyup", "pointerup"]) rich.addEventListener(type, showState);
+		rich.addEventListener("keydown", (e) => { // Firefox has its own uses for these keys
+			const command = {B: "bold", I: "italic", U: "underline"}[String.fromCharCode(e.keyCode)]; // also on non-Latin layouts
+			const hasModifier = /^(Mac|iP)/.test(navigator.platform) ? e.metaKey : e.ctrlKey;
+			if (composing(e) || !command || !hasModifier || e.altKey || e.shiftKey) return;
+			e.preventDefault();
+			run(command);
+		});
 		tools.addEventListener("mousedown", (e) => e.preventDefault()); // keep the selection
 		tools.addEventListener("keydown", (e) => {
-			if (e.key !== "Escape" || colors.hidden) return;
+			if (composing(e) || e.key !== "Escape" || colors.hidden) return;
 			showColors(false);
 			colorButton.focus();
 		});
@@ -145,16 +100,32 @@
 			rich.focus();
 			if (command === "color") setColor(rich, button.value);
 			else if (command === "quote") run("formatBlock", "blockquote");
+			else if (command === "clear") clearFormatting();
 			else if (command === "link") addLink();
 			else if (command.endsWith("List")) toggleList(rich, command);
 			else run(command);
 			showState();
 		});
-		return () => {
-			recordStyles(rich, palette);
-			return serialize(rich);
+		const notice = Object.assign(document.createElement("p"), {className: "bad", role: "status"});
+		tools.append(notice);
+		return {
+			rich,
+			html() {
+				recordStyles(rich, palette);
+				return serialize(rich);
+			},
+			insert(content) {
+				recordStyles(rich, palette);
+				insert(rich, content);
+			},
+			notify(text) {
+				notice.textContent = text;
+				if (text) notice.scrollIntoView({block: "center"});
+			},
 		};
 	};
 
-	window.richEditor = {create, run, insert, insertText, applyStyles, readClipboard, sanitize, isDataTable, imageType, dataURL};
+	const isImageData = (src) => src.startsWith("data:") && imageType.test(src);
+
+	window.richEditor = {create, run, applyStyles, imageType, isImageData, dataURL};
 })();

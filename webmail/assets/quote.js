@@ -73,7 +73,7 @@
 	};
 
 	rich.addEventListener("beforeinput", (e) => {
-		if (e.inputType !== "insertParagraph" || !outermostQuote(selection.getRangeAt(0).startContainer)) return;
+		if (composing(e) || e.inputType !== "insertParagraph" || !outermostQuote(selection.getRangeAt(0).startContainer)) return;
 		e.preventDefault();
 		if (!selection.isCollapsed) document.execCommand("delete");
 		const quote = outermostQuote(selection.focusNode);

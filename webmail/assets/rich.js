@@ -3,15 +3,15 @@
 (() => {
 	const rich = document.querySelector(".letter .rich");
 	if (!rich) return;
-	const {insert, insertText, applyStyles, readClipboard, sanitize, isDataTable, imageType, dataURL} = richEditor, {toText, fromLines} = richText;
+	const {applyStyles, imageType, isImageData, dataURL} = richEditor, {toText, fromLines} = richText;
 	const form = rich.closest("form"), {text, subject} = form.elements, tools = form.querySelector(".tools"), format = form.querySelector(".format");
 	const html = form.appendChild(Object.assign(document.createElement("input"), {type: "hidden", name: "html", disabled: true}));
-	const source = richEditor.create(rich, tools, "Message");
+	const editor = richEditor.create(rich, tools, text.ariaLabel);
 
 	// The server uses this copy of the HTML while the message is edited as plain text.
 	const formatted = form.elements.formatted;
 
-	const storedImages = (parent) => [...parent.querySelectorAll("img")].filter((img) => img.src.startsWith(location.origin + mailboxURL("/picture?")));
+	const isStored = (src) => new URL(src, location).href.startsWith(location.origin + mailboxURL("/picture?"));
 	// loadImages replaces the URLs of stored images with their data, within limits. It skips those that it cannot load.
 	const loadImages = async (images) => {
 		const maxImages = 100;
@@ -27,7 +27,7 @@
 	// The server drops an image once the draft is stored without it. The editor therefore holds the data,
 	// so that an image that comes back from the clipboard or through Ctrl+Z can be uploaded again.
 	const holdImages = () => {
-		const images = storedImages(rich);
+		const images = [...rich.querySelectorAll("img")].filter((img) => isStored(img.src));
 		for (const img of images) Object.assign(img.dataset, {src: img.getAttribute("src"), cid: new URL(img.src).searchParams.get("id")});
 		loadImages(images);
 	};
@@ -35,7 +35,7 @@
 	// update copies the editor's content into the form. A hidden editor is ignored, although Ctrl+Z can still reach it.
 	const update = () => {
 		if (rich.hidden) return;
-		html.value = source();
+		html.value = editor.html();
 		text.value = toText(rich);
 	};
 	form.addEventListener("formdata", (e) => { // not on every keystroke, which would be slow for a long text
@@ -104,31 +104,26 @@
 		}
 	};
 
-	// pastedImage returns an element for an image in a data: URL.
-	const pastedImage = (src, alt) => {
-		const img = Object.assign(document.createElement("img"), {src, alt: alt || "Image"});
+	// setImage makes a pasted image an inline image of the message.
+	const setImage = async (img, src) => {
+		if (!isImageData(src) && !isStored(src)) throw new TypeError("remote image");
+		img.src = src;
+		if (isStored(src)) await loadImages([img]); // it was copied before the editor held its data
+		if (!isImageData(img.src)) throw new TypeError("deleted image");
+		img.alt ||= tr("Image");
 		img.dataset.cid = [...crypto.getRandomValues(new Uint32Array(4))].map((n) => n.toString(36)).join("") + "@image.invalid";
 		img.dataset.src = "cid:" + img.dataset.cid;
-		img.dataset.style = "max-width:100%";
-		return img;
+		img.dataset.style = img.hasAttribute("width") ? "max-width:100%;height:auto" : "max-width:100%";
 	};
-	// Pasting an image or a table into plain text turns formatting on. write.js attaches other files.
-	const paste = async (e) => {
-		const {plain, page, images} = readClipboard(e);
-		if (!images.length && (rich.hidden ? ![...page?.querySelectorAll("table") ?? []].some(isDataTable) : !page && !plain)) return;
-		e.preventDefault();
-		if (rich.hidden) startFormattingAtCursor();
-		if (images.length) return insert(...(await Promise.all(images.map(dataURL))).map((src) => pastedImage(src)));
-		if (!page) return insertText(plain);
-		if (storedImages(page).length) await loadImages(storedImages(page)); // they were copied before the editor held their data
-		insert(sanitize(page.childNodes, pastedImage));
-		if (storedImages(page).length) form.dispatchEvent(new Event("imageNotPasted")); // see write.js
-	};
-	for (const editor of [rich, text]) editor.addEventListener("paste", paste);
+	const paste = richPaste.connect(editor, {setImage});
+	richPaste.connectPlain(text, (data) => {
+		startFormattingAtCursor();
+		paste(data);
+	});
 
 	// Tab leads from the subject to the text. Shift+Tab leads from there to the toolbar.
 	subject.addEventListener("keydown", (e) => {
-		if (e.key !== "Tab" || e.shiftKey || rich.hidden) return;
+		if (composing(e) || e.key !== "Tab" || e.shiftKey || rich.hidden) return;
 		e.preventDefault();
 		rich.focus();
 	});

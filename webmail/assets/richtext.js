@@ -1,7 +1,7 @@
 // Converts between plain text and the content of a formatting editor.
 "use strict";
 (() => {
-	const struck = (n) => /^(S|DEL|STRIKE)$/.test(n.nodeName) || /line-through/.test(n.dataset?.style);
+	const struck = (n) => /^(S|DEL|STRIKE)$/.test(n.nodeName) || n.style.textDecorationLine.includes("line-through");
 
 	// markScript marks the text of a superscript or subscript element in the same way as display.RichText.
 	const markScript = (n, s) => {
@@ -12,7 +12,8 @@
 	};
 	// listMarker returns the bullet or number that the browser shows for the nth item.
 	const listMarker = (li, n) => {
-		const kind = getComputedStyle(li).listStyleType;
+		const types = {"": "decimal", a: "lower-alpha", A: "upper-alpha", i: "lower-roman", I: "upper-roman"};
+		const kind = li.isConnected ? getComputedStyle(li).listStyleType : li.matches("ol > li") && types[li.parentElement.type];
 		if (!/decimal|alpha|latin|roman/.test(kind)) return "- ";
 		let s = "";
 		if (/alpha|latin/.test(kind)) for (let i = n; i > 0; i = Math.floor((i - 1) / 26)) s = String.fromCharCode(97 + (i - 1) % 26) + s;
@@ -24,6 +25,13 @@
 		}
 		return ((/upper/.test(kind) ? s.toUpperCase() : s) || n) + ". ";
 	};
+
+	// isLayoutRow reports whether a row only arranges images and lines, as in a signature.
+	const isLayoutRow = (row) => row.closest("table").role === "presentation" &&
+		[...row.cells].some((cell) => cell.querySelector("img") || toLines(cell).length > 1);
+	const digits = (s) => s.replace(/\D/g, "");
+	const showsTarget = ({href}, text) => href.startsWith("tel:") ? digits(text).includes(digits(href))
+		: text.includes(href.replace(/^(https?:\/\/|mailto:)|\/$/g, ""));
 
 	// toLines converts an element to plain text lines, with quote and list markers, and URLs after links.
 	const toLines = (parent) => {
@@ -48,12 +56,12 @@
 			} else if (n.nodeName === "BR") {
 				endLine();
 			} else if (n.nodeType === Node.ELEMENT_NODE) {
-				const isRow = n.nodeName === "TR" && n.cells.length > 1 && n.textContent.trim() && !n.querySelector("table");
+				const isRow = n.nodeName === "TR" && n.cells.length > 1 && n.textContent.trim() && !n.querySelector("table") && !isLayoutRow(n);
 				const mark = (e, lines) => struck(e) ? lines.map((s) => s.trim() ? `~~${s}~~` : s) : lines;
 				const cell = (c) => mark(c, toLines(c)).join(" ").trim() + " |".repeat(c.colSpan - 1);
 				let inner = mark(n, isRow ? [[...n.cells].map(cell).join(" | ")] : toLines(n));
 				if (/^(A|B|BD[IO]|BIG|CODE|DEL|EM|FONT|I|IMG|INS|MARK|Q|R[PT]|RUBY|S|SMALL|SPAN|STRIKE|STRONG|SUB|SUP|TT|U)$/.test(n.nodeName)) {
-					if (n.nodeName === "A" && !inner.join("").includes(n.href.replace(/^(https?:\/\/|mailto:)|\/$/g, ""))) inner.push((inner.pop() ?? "") + ` <${n.href.replace(/^mailto:/, "")}>`);
+					if (n.nodeName === "A" && !showsTarget(n, inner.join(""))) inner.push((inner.pop() ?? "") + ` <${n.href.replace(/^mailto:/, "")}>`);
 					inner.forEach((s, i) => {
 						if (i) open = false;
 						add(markScript(n, s));
@@ -61,6 +69,7 @@
 					continue;
 				}
 				if (n.nodeName === "BLOCKQUOTE") inner = inner.map((s) => (s.startsWith(">") ? ">" : "> ") + s);
+				if (n.matches(":is(ul, ol) > :is(ul, ol)")) inner = inner.map((s) => "  " + s);
 				if (n.nodeName === "LI") {
 					if (n.hasAttribute("value")) item = n.value;
 					const mark = listMarker(n, item);

@@ -267,7 +267,6 @@
 			if (!attachFiles([new File([bytes], "image." + type)], imageID)) removeImage(imageID);
 		}
 	});
-	form.addEventListener("imageNotPasted", () => showFileError("An image could not be pasted. Please insert it again from its original."));
 	for (const li of files.children) addRemoveButton(li, li.querySelector("input").value);
 	updateTotal();
 	form.classList.add("live");

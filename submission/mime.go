@@ -1,7 +1,6 @@
 package submission
 
 import (
-	"fmt"
 	"io"
 	"strings"
 	"time"
@@ -20,10 +19,10 @@ type File = compose.File
 // reads at most this many bytes of each part.
 const maxTextPart = 2 * MaxText
 
-var errTextTooLong = userError(covey.TooBig, fmt.Sprintf("This message is too long. The text can be at most %d MB, including line breaks and quote markers.", maxTextPart>>20))
+var errTextTooLong = userError(covey.TooBig, "This message is too long. The text can be at most %d MB, including line breaks and quote markers.", maxTextPart>>20)
 
 // ErrTooManyFiles is returned for a draft with more than MaxFiles attachments.
-var ErrTooManyFiles = userError(covey.TooBig, fmt.Sprintf("A message can have at most %d attachments.", MaxFiles))
+var ErrTooManyFiles = userError(covey.TooBig, "A message can have at most %d attachments.", MaxFiles)
 
 // A composition is everything needed to write a draft as a MIME message. Equal compositions produce
 // equal bytes, which lets the recipients' shards recognize a retry as a duplicate.

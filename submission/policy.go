@@ -37,12 +37,12 @@ func (e *SenderError) Unwrap() error {
 	if e.Disabled {
 		return userError(covey.Denied, "sending is disabled for your account")
 	}
-	return userError(covey.Denied, "you are not allowed to send as "+e.From.String())
+	return userError(covey.Denied, "you are not allowed to send as %s", e.From)
 }
 
 // userError returns an error whose text can be shown to the user.
-func userError(kind covey.Kind, text string) error {
-	return covey.Errorf(kind, "%w", covey.Bound(text))
+func userError(kind covey.Kind, format string, args ...any) error {
+	return covey.Errorf(kind, "%w", covey.Boundf(format, args...))
 }
 
 // CheckSender returns a *SenderError if the user may not send from the given address. Any other
@@ -102,7 +102,7 @@ func (r *Recipients) Add(ctx context.Context, to covey.Address) (int, error) {
 		return i, nil
 	}
 	if len(r.List) == r.Max {
-		return 0, userError(covey.Limit, fmt.Sprintf("too many recipients (the limit is %d)", r.Max))
+		return 0, userError(covey.Limit, "too many recipients (the limit is %d)", r.Max)
 	}
 	rcpt, err := r.resolve(ctx, to)
 	external := r.User != nil && errors.Is(err, covey.Denied)

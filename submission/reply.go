@@ -38,6 +38,7 @@ type ReplyOptions struct {
 	UID       covey.UID
 	Signature string         // the user's signature; may be empty
 	Zone      *time.Location // for the date in the attribution line
+	Language  string         // BCP 47 tag for the attribution line and a forward's header; the default is English
 
 	// SignatureFor, if set, replaces Signature. It is called with the address that the reply is from.
 	SignatureFor func(from covey.Address) string
@@ -107,11 +108,11 @@ func (s *Session) Reply(ctx context.Context, e *Edit, opts ReplyOptions) error {
 	case ReplySender, ReplyAll:
 		e.Subject, e.InReplyTo = prefixSubject("Re: ", stripReplyPrefixes(h.SubjectText())), cleanIDs(h.MessageID)
 		e.To, e.Cc = own.replyRecipients(h, opts.Mode)
-		return e.quote(o, display.Reply, opts.Zone)
+		return e.quote(o, display.Reply, &opts)
 	case Forward, ForwardAsAttachment:
 		e.Subject, e.Source, e.Files = prefixSubject("Fwd: ", h.SubjectText()), o.ref(), o.attachments()
 		if opts.Mode == Forward {
-			return e.quote(o, display.Forward, opts.Zone)
+			return e.quote(o, display.Forward, &opts)
 		}
 		e.attachOriginal(o)
 		return nil
@@ -121,17 +122,23 @@ func (s *Session) Reply(ctx context.Context, e *Edit, opts ReplyOptions) error {
 
 // quote appends the original to e.Text. For an HTML message the text is derived from the HTML, so
 // that both parts of the new message have the same content.
-func (e *Edit) quote(o *storedMessage, kind display.How, zone *time.Location) error {
+func (e *Edit) quote(o *storedMessage, kind display.How, opts *ReplyOptions) error {
 	rich, truncated, err := display.RichBody(display.Choose(o.Summary, display.Want{}), o.Source)
 	if err != nil {
 		return err
 	}
 	start := e.Text + "\n\n"
-	intro := start + display.Introduction(&o.Summary.Header, kind, zone)
+	headerOnly := &display.Shown{Header: &o.Summary.Header, Language: opts.Language}
+	attribution, _, err := display.Quote(headerOnly, o.Source, kind, opts.Zone)
+	if err != nil {
+		return err
+	}
+	intro := start + attribution
 	e.Text = intro
 	if asText := display.Choose(o.Summary, display.Want{Text: true}); rich == "" && !asText.HTML {
+		asText.Language = opts.Language
 		var text string
-		if text, truncated, err = display.Quote(asText, o.Source, kind, zone); err != nil {
+		if text, truncated, err = display.Quote(asText, o.Source, kind, opts.Zone); err != nil {
 			return err
 		}
 		e.Text = start + text
@@ -189,7 +196,7 @@ func prefixSubject(prefix, subject string) string {
 }
 
 // replyPrefixes are the equivalents of "Re" that mail clients use in other languages.
-var replyPrefixes = []string{"aw", "antw", "antwort", "sv", "odp", "ynt", "res", "回复", "答复", "回覆"}
+var replyPrefixes = []string{"aw", "antw", "antwort", "sv", "odp", "ynt", "res", "回复", "答复", "回覆", "返信", "회신", "답장"}
 
 // stripReplyPrefixes removes all reply prefixes if any of them is localized, including the French
 // "RE : ". Otherwise the correspondents' clients would keep adding prefixes: "Re: AW: Re: AW: …".

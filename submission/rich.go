@@ -2,7 +2,6 @@ package submission
 
 import (
 	"cmp"
-	"fmt"
 	"html"
 	"net/url"
 	"regexp"
@@ -18,8 +17,8 @@ import (
 // MaxHTML limits the HTML of a message, in bytes. A quoted message can use up to half of it.
 const MaxHTML = 512 << 10
 
-var errHTMLTooLong = userError(covey.TooBig, fmt.Sprintf(
-	"This message is too long or too deeply nested for formatted text (at most %d KB). You can send it as plain text.", MaxHTML>>10))
+var errHTMLTooLong = userError(covey.TooBig,
+	"This message is too long or too deeply nested for formatted text (at most %d KB). You can send it as plain text.", MaxHTML>>10)
 
 // ImagePath is the URL path of inline images in HTML from an editor. The "id" parameter is the Content-ID.
 const ImagePath = "/picture"

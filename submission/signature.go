@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,7 +25,7 @@ const MaxSignatureImages = 64 << 10
 const logoIDSuffix = "@logo.invalid"
 
 var (
-	errLogoTooLarge = userError(covey.TooBig, fmt.Sprintf("The images in a signature can be at most %d KB in total.", MaxSignatureImages>>10))
+	errLogoTooLarge = userError(covey.TooBig, "The images in a signature can be at most %d KB in total.", MaxSignatureImages>>10)
 	errBadLogo      = userError(covey.Invalid, "An image in the signature is corrupt. Remove it and add it again.")
 	errLogoGone     = userError(covey.Invalid, "Not sent: a signature's logo is no longer available. Delete that signature from the message, or switch to plain text, and send it again.")
 

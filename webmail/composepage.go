@@ -42,9 +42,9 @@ func (p *composePage) Scripts() []string {
 	return append(editorScripts(), "recipients.js", "rich.js", "quote.js", "signature.js", "write.js")
 }
 
-// Recipients returns the address field with the given label.
-func (p *composePage) Recipients(label string) recipientField {
-	return newRecipientField(label, map[string]string{"To": p.To, "Cc": p.Cc, "Bcc": p.Bcc}[label])
+// Recipients returns the address field with the given name.
+func (p *composePage) Recipients(name string) recipientField {
+	return newRecipientField(name, map[string]string{"to": p.To, "cc": p.Cc, "bcc": p.Bcc}[name])
 }
 
 const (
@@ -88,7 +88,7 @@ func (p *composePage) Editable(rich string) template.HTML {
 // showCompose shows a new message, a reply or a draft.
 func (v composeHandler) showCompose() error {
 	ctx, session, id := v.r.Context(), v.submission(), v.r.FormValue("letter")
-	page, title := composePage{Next: webui.LocalPath(v.r.FormValue("next"))}, "Draft"
+	page, title := composePage{Next: webui.LocalPath(v.r.FormValue("next"))}, v.lang.T("Draft")
 	uid, err := v.uidParam("draft")
 	switch {
 	case err != nil:
@@ -131,17 +131,18 @@ func (v composeHandler) startDraft(page *composePage) (title string, err error) 
 	mode, signatures := submission.ReplyMode(v.r.FormValue("answer")), v.signatures()
 	if mode == "" {
 		page.Text += submission.SignatureBlock(signatures.For(v.account.Address))
-		return "New message", nil
+		return v.lang.T("New message"), nil
 	}
 	uid, err := v.uidParam("uid")
 	if err != nil {
 		return "", err
 	}
-	if title, page.Next = "Reply", v.messageLink("/message"); mode.Forwards() {
-		title = "Forward"
+	if title, page.Next = v.lang.T("heading::Reply"), v.messageLink("/message"); mode.Forwards() {
+		title = v.lang.T("heading::Forward")
 	}
 	return title, v.submission().Reply(v.r.Context(), page.Edit, submission.ReplyOptions{
 		Mode: mode, Folder: v.r.FormValue("folder"), UID: uid, SignatureFor: signatures.For, Zone: v.zone(v.r.FormValue("zone")),
+		Language: v.lang.Tag(),
 	})
 }
 
@@ -151,7 +152,7 @@ func (v composeHandler) showLongDraft() error {
 	if err != nil {
 		return err
 	}
-	v.flash(notice{Text: covey.BoundOf(submission.ErrTooLongToEdit, "")})
+	v.flash(notice{Text: v.lang.Error(submission.ErrTooLongToEdit, "")})
 	v.redirect(href("/message", "folder", drafts, "uid", v.r.FormValue("draft")))
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 // A confirmPrompt asks whether to send to incomplete addresses.
 type confirmPrompt struct {
 	Addresses string // separated by commas; the form returns this value in its "confirmed" field
-	Many      bool
+	Count     int
 	Later     bool // the user chose Send later
 }
 
@@ -36,7 +36,7 @@ func (v sendHandler) confirmation(f *submission.Fields, ask string) *confirmProm
 	if list == nil {
 		return nil
 	}
-	return &confirmPrompt{Addresses: strings.Join(list, ", "), Many: len(list) > 1, Later: ask == askLater}
+	return &confirmPrompt{Addresses: strings.Join(list, ", "), Count: len(list), Later: ask == askLater}
 }
 
 // needsConfirmation reports whether f has incomplete addresses that the user has not confirmed.
@@ -49,9 +49,9 @@ func (v sendHandler) needsConfirmation(f *composeForm) bool {
 func (v sendHandler) askBeforeSending(f *composeForm) error {
 	f.ask = askSend // a user who cannot save drafts, or whose mailbox is full, can still send
 	if v.account.ReadOnly() {
-		text := "Not sent yet."
+		text := v.lang.T("Not sent yet.")
 		if f.nextFile != nil {
-			text += " You will need to select your attachments again."
+			text += " " + v.lang.T("You will need to select your attachments again.")
 		}
 		return v.drafts().showUnsaved(f, userError{Status: http.StatusBadRequest, Text: text})
 	}

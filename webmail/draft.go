@@ -29,9 +29,9 @@ func (v draftHandler) reportFork(f *composeForm) {
 
 func (v draftHandler) save() error {
 	return v.saveThen(func(f *composeForm, saved submission.Saved) {
-		text := "Draft saved."
+		text := v.lang.T("Draft saved.")
 		if saved.Forked {
-			text = "Saved as a separate draft, because the original was changed in another tab."
+			text = v.lang.T("Saved as a separate draft, because the original was changed in another tab.")
 		}
 		v.flash(notice{Text: text})
 		v.redirect(href("/write", "draft", decimal(saved.UID), "next", f.next))
@@ -116,7 +116,7 @@ func (v draftHandler) flushBeforeList(folder string) error {
 	ids, err := session.Autosaves(ctx)
 	for _, id := range ids {
 		if err := session.FlushAutosave(ctx, id); err != nil {
-			v.warning = &notice{Text: "A message you started is missing from Drafts. " + v.saveError(err).Text, Problem: true}
+			v.warning = &notice{Text: v.lang.T("A message you started is missing from Drafts.") + " " + v.saveError(err).Text, Problem: true}
 		}
 	}
 	return err
@@ -141,7 +141,7 @@ func (v draftHandler) discard() error {
 			undo.UIDs = uidset.Append(undo.UIDs, m.UID)
 		}
 		undo.UIDs = uidset.Normalize(undo.UIDs)
-		v.flash(notice{Text: "Draft moved to Trash.", Undo: []undoMove{undo}})
+		v.flash(notice{Text: v.lang.T("Draft moved to Trash."), Undo: []undoMove{undo}})
 	}
 	v.redirect(f.next)
 	return nil
@@ -160,20 +160,20 @@ func (v draftHandler) saveError(err error) userError {
 	}
 	switch covey.KindOf(err) {
 	case covey.DiskFull:
-		e.Text = "The draft could not be saved because the server is out of disk space. Contact your administrator."
+		e.Text = v.lang.T("The draft could not be saved because the server is out of disk space. Contact your administrator.")
 	case covey.OverQuota:
-		e.Text = "The draft could not be saved because your mailbox is full. Delete some messages, empty the Trash and try again."
+		e.Text = v.lang.T("The draft could not be saved because your mailbox is full. Delete some messages, empty the Trash and try again.")
 	case covey.TooBig, covey.Limit, covey.Invalid:
-		e.Text = covey.BoundOf(err, "The message is too large.")
+		e.Text = v.lang.Error(err, "The message is too large.")
 	case covey.Conflict:
-		e.Text = covey.BoundOf(err, "The draft was changed somewhere else. Try again.")
+		e.Text = v.lang.Error(err, "The draft was changed somewhere else. Try again.")
 	case covey.NotFound:
-		e.Text = "The attachments are no longer available. Please attach them again."
+		e.Text = v.lang.T("The attachments are no longer available. Please attach them again.")
 	default:
 		if v.r.Context().Err() == nil { // otherwise the browser has disconnected
 			v.s.log.Warn("cannot save draft", "account", v.account.Address.String(), "err", err)
 		}
-		e.Text = "The draft could not be saved. Try again."
+		e.Text = v.lang.T("The draft could not be saved. Try again.")
 	}
 	return e
 }
@@ -185,7 +185,7 @@ func (v draftHandler) showSaveError(f *composeForm, cause error) error {
 		f.Keep = nil
 	}
 	if f.nextFile != nil {
-		e.Text += " You will need to select your new attachments again."
+		e.Text += " " + v.lang.T("You will need to select your new attachments again.")
 	}
 	return v.showUnsaved(f, e)
 }
@@ -203,7 +203,7 @@ func (v draftHandler) showUnsaved(f *composeForm, e userError) error {
 		folders = nil // still show the page, so that the user's text is not lost
 	}
 	v.renderer().render(v.w, v.r, e.Status, pageData{
-		name: "compose", Title: "Not saved", Page: &page, User: v.account.Actor().Address.String(), Can: v.session.Can(), Folders: folders, Note: &notice{Text: e.Text, Problem: true},
+		name: "compose", Title: v.lang.T("Not saved"), Page: &page, User: v.account.Actor().Address.String(), Can: v.session.Can(), Folders: folders, Note: &notice{Text: e.Text, Problem: true},
 	})
 	return nil
 }

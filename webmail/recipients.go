@@ -2,26 +2,27 @@ package webmail
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/submission"
 )
 
 // A recipientField is To, Cc or Bcc on the compose page.
 type recipientField struct {
-	Name, Label, Value string
-	Count              int
-	Focus              bool
+	Name, Value string
+	Label       i18n.Text
+	Count       int
+	Focus       bool
 }
 
-// newRecipientField returns the field with the given label.
-func newRecipientField(label, value string) recipientField {
+// newRecipientField returns the field with the given name.
+func newRecipientField(name, value string) recipientField {
 	return recipientField{
-		Name: strings.ToLower(label), Label: label, Value: value, Count: len(addrlist.Split(value)), Focus: label == "To" && value == "",
+		Name: name, Label: typedFields[name], Value: value, Count: len(addrlist.Split(value)), Focus: name == "to" && value == "",
 	}
 }
 
@@ -65,9 +66,8 @@ func recipients(f *submission.Fields) (list []addrlist.Entry) {
 	return list
 }
 
-// recipientNames summarizes the recipients for a notice: "Marcus", "Marcus and Ann" or "Marcus and 40
-// others".
-func recipientNames(f *submission.Fields) string {
+// sentToText returns a sentence such as "Sent to Marcus and 40 others.", or "" if there are no recipients.
+func sentToText(lang *i18n.Language, f *submission.Fields) string {
 	list := recipients(f)
 	name := func(i int) string {
 		return textclean.Line(cmp.Or(shortName(list[i].Name), list[i].Address.String()), 100)
@@ -76,9 +76,9 @@ func recipientNames(f *submission.Fields) string {
 	case 0:
 		return ""
 	case 1:
-		return name(0)
+		return lang.T("Sent to {name}.", strings.TrimSuffix(name(0), "."))
 	case 2:
-		return name(0) + " and " + name(1)
+		return lang.T("Sent to {first} and {second}.", name(0), strings.TrimSuffix(name(1), "."))
 	}
-	return fmt.Sprintf("%s and %d others", name(0), len(list)-1)
+	return lang.N(len(list)-1, "Sent to {name} and {n} other.", "Sent to {name} and {n} others.", name(0))
 }

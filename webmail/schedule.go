@@ -47,24 +47,24 @@ func (v scheduleHandler) undo() error {
 		}
 		d, result, sendErr := session.SendNow(ctx, number, id)
 		if kept := (*submission.StillScheduledError)(nil); errors.As(sendErr, &kept) {
-			text, notSent = "Not sent: "+sendHandler(v).sendErrorText(kept.Err)+" The message is still scheduled.", true
+			text, notSent = sendHandler(v).notSentText(kept.Err)+" "+v.lang.T("The message is still scheduled."), true
 		} else if err = sendErr; d != nil {
 			return sendHandler(v).showOutcome(&composeForm{Draft: *d, next: next}, result, err)
 		}
 	case "drop":
-		text, err = "Sending undone.", session.CancelAndDelete(ctx, number, id)
+		text, err = v.lang.T("Sending undone."), session.CancelAndDelete(ctx, number, id)
 	case "stop":
-		text = "Sending canceled. The message is in Drafts."
+		text = v.lang.T("Sending canceled. The message is in Drafts.")
 		_, err = session.Cancel(ctx, number, id)
 	case "edit":
-		text = "This message is no longer scheduled. It will stay in Drafts until you send it."
+		text = v.lang.T("This message is no longer scheduled. It will stay in Drafts until you send it.")
 		fallthrough
 	default: // text may be empty, which clears the "message sent" notice
 		uid, err = session.Cancel(ctx, number, id)
 	}
 	switch {
 	case errors.Is(err, submission.ErrTooLate):
-		text = "Too late to undo. The message has already been sent."
+		text = v.lang.T("Too late to undo. The message has already been sent.")
 	case err != nil:
 		return err
 	case uid != 0:
@@ -86,7 +86,7 @@ func (v scheduleHandler) saveForSchedule() error {
 			return
 		}
 		if err := v.submission().Check(v.r.Context(), &f.Fields); err != nil && !covey.KindOf(err).Temporary() {
-			v.flash(notice{Text: "Not sent: " + sendHandler(v).sendErrorText(err), Problem: true})
+			v.flash(notice{Text: sendHandler(v).notSentText(err), Problem: true})
 			v.redirect(f.editorURL(saved.UID, ""))
 			return
 		}
@@ -117,7 +117,7 @@ func (v scheduleHandler) showSchedule() error {
 		return err
 	}
 	now := v.s.cfg.Now().In(v.zone(""))
-	return v.show("schedule", "Send later", "", schedulePage{
+	return v.show("schedule", v.lang.T("Send later"), "", schedulePage{
 		Draft: d, Next: next, Now: now, Monday: now.Weekday() != time.Sunday, Default: now.Add(time.Hour).Format(datetimeLocal),
 	})
 }
@@ -138,7 +138,7 @@ func (v scheduleHandler) schedule() error {
 		err = covey.Bound("Scheduling will be available once all servers have been upgraded.")
 	}
 	if err != nil {
-		v.flash(notice{Text: covey.BoundOf(err, "Choose a date and time."), Problem: true})
+		v.flash(notice{Text: v.lang.Error(err, "Choose a date and time."), Problem: true})
 		v.redirect(href("/later", "draft", decimal(uid), "next", next))
 		return nil
 	}
@@ -202,7 +202,7 @@ func (v scheduleHandler) showScheduled() error {
 			rows[i].URL = messageURL(folders[at].Name, p.Copy.UID)
 		}
 	}
-	return v.show("scheduled", "Scheduled", "", rows)
+	return v.show("scheduled", v.lang.T("folder::Scheduled"), "", rows)
 }
 
 // scheduledMessages returns the messages that are held for longer than the undo period. Errors are
@@ -223,7 +223,7 @@ func (v scheduleHandler) markScheduled(box covey.MailboxID, rows []row) {
 	for _, m := range v.scheduledMessages() {
 		for i := range rows {
 			if m.Copy.Mailbox == box && slices.ContainsFunc(rows[i].UIDs, func(r storage.UIDRange) bool { return r.First <= m.Copy.UID && m.Copy.UID <= r.Last }) {
-				rows[i].Badge = "Scheduled"
+				rows[i].Badge = v.lang.T("badge::Scheduled")
 			}
 		}
 	}

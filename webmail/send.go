@@ -1,9 +1,9 @@
 package webmail
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -71,19 +71,19 @@ func (v sendHandler) showOutcome(f *composeForm, result submission.Result, err e
 	var changed *submission.ChangedError
 	switch {
 	case errors.As(err, &unsent):
-		v.flash(notice{Text: "Not sent: " + v.sendErrorText(unsent.Err), Problem: true})
+		v.flash(notice{Text: v.notSentText(unsent.Err), Problem: true})
 		v.redirect(f.editorURL(unsent.UID, ""))
 		return nil
 	case errors.As(err, &changed):
-		text := "A different version of this message has already been sent. The version shown here has not been sent."
+		text := v.lang.T("A different version of this message has already been sent. The version shown here has not been sent.")
 		if changed.LostFiles {
-			text += " You will need to add the attachments again."
+			text += " " + v.lang.T("You will need to add the attachments again.")
 		}
 		return v.drafts().showUnsaved(f, userError{Status: http.StatusServiceUnavailable, Text: text})
 	case err != nil:
 		return v.drafts().showSaveError(f, err)
 	}
-	n := v.sentNotice(result, recipientNames(&f.Fields), f.SendAt)
+	n := v.sentNotice(result, sentToText(v.lang, &f.Fields), f.SendAt)
 	switch {
 	case n.Sent == nil:
 	case f.generated:
@@ -120,23 +120,18 @@ const maxBackURL = 300
 // for longer counts as scheduled.
 func maxUndoDelay() time.Duration { return submission.UndoDelay(account.MaxUndoSeconds * time.Second) }
 
-const heldText = "Your outbound mail is on hold. External recipients will get this message only after your administrator releases it."
-
-// sentNotice returns the notice for a sent message, given the names of its recipients, if known, and
+// sentNotice returns the notice for a sent message, given its sentToText, if known, and
 // the time just chosen for it, if any.
-func (v sendHandler) sentNotice(result submission.Result, to string, scheduled time.Time) notice {
-	n := notice{Text: "Your message was sent."}
-	if to != "" {
-		n.Text = "Sent to " + strings.TrimSuffix(to, ".") + "."
-	}
+func (v sendHandler) sentNotice(result submission.Result, sentTo string, scheduled time.Time) notice {
+	n := notice{Text: cmp.Or(sentTo, v.lang.T("Your message was sent."))}
 	if result.Held {
-		n.Text, n.Problem = heldText, true
+		n.Text, n.Problem = v.lang.T("Your outbound mail is on hold. External recipients will get this message only after your administrator releases it."), true
 	}
 	switch result.Copy {
 	case submission.CopyInDrafts:
-		n.Text += " A copy is still in Drafts."
+		n.Text += " " + v.lang.T("A copy is still in Drafts.")
 	case submission.CopyDiscarded:
-		n.Text += " No copy was saved because your mailbox is full."
+		n.Text += " " + v.lang.T("No copy was saved because your mailbox is full.")
 	}
 	p := result.Pending
 	if p == nil {
@@ -150,9 +145,10 @@ func (v sendHandler) sentNotice(result submission.Result, to string, scheduled t
 		scheduled = p.At.In(v.zone(v.r.PostForm.Get("zone")))
 	}
 	if !scheduled.IsZero() {
-		n.Text = "Your message will be sent on " + scheduled.Format("Monday, 2 January, at 15:04") + "."
+		day := v.lang.Date(scheduled, "date::{weekday}, {day} {month}")
+		n.Text = v.lang.T("Your message will be sent on {date}, at {time}.", day, scheduled.Format("15:04"))
 		if result.Held {
-			n.Text = "Your message is scheduled, but your outbound mail is on hold. It will not be sent until your administrator releases it."
+			n.Text = v.lang.T("Your message is scheduled, but your outbound mail is on hold. It will not be sent until your administrator releases it.")
 		}
 	}
 	return n
@@ -166,6 +162,10 @@ func (v sendHandler) redirectSent(id, next string) error {
 	return nil
 }
 
+func (v sendHandler) notSentText(err error) string {
+	return v.lang.T("Not sent: {reason}", v.sendErrorText(err))
+}
+
 // sendErrorText explains why a message was not sent, in a form that can follow "Not sent: ".
 func (v sendHandler) sendErrorText(err error) string {
 	to := ""
@@ -176,34 +176,36 @@ func (v sendHandler) sendErrorText(err error) string {
 	var infected *virus.Error
 	switch kind := covey.KindOf(err); {
 	case errors.As(err, &limit):
-		return fmt.Sprintf("you can send to at most %d external recipients per hour. Try again later.", limit.Most)
+		return v.lang.N(int(limit.Most), "why not sent::you can send to at most {n} external recipient per hour. Try again later.",
+			"you can send to at most {n} external recipients per hour. Try again later.")
 	case errors.As(err, &infected):
-		return "the message contains a virus (" + infected.Name + "). Remove the infected attachment and try again."
+		return v.lang.T("why not sent::the message contains a virus ({virus}). Remove the infected attachment and try again.", infected.Name)
 	case errors.Is(err, virus.ErrScannerDown):
-		return "the virus scanner is unavailable. Your draft is saved; try again later."
+		return v.lang.T("why not sent::the virus scanner is unavailable. Your draft is saved; try again later.")
 	case errors.Is(err, virus.ErrOverLimit):
-		return "the attachments are too large or complex for the virus scanner. Remove some, or ask your administrator."
+		return v.lang.T("why not sent::the attachments are too large or complex for the virus scanner. Remove some, or ask your administrator.")
 	case kind == covey.NotFound && to != "":
-		return "the address " + to + " does not exist."
+		return v.lang.T("why not sent::the address {address} does not exist.", to)
 	case kind == covey.NotFound:
-		return "the draft was moved or deleted in another mail client."
+		return v.lang.T("why not sent::the draft was moved or deleted in another mail client.")
 	case kind == covey.OverQuota && to != "":
-		return "the mailbox of " + to + " is full."
+		return v.lang.T("why not sent::the mailbox of {address} is full.", to)
 	case errors.Is(err, delivery.ErrMembersOnly) && to != "":
-		return "only members can send to " + to + "."
+		return v.lang.T("why not sent::only members can send to {address}.", to)
 	case errors.Is(err, directory.ErrNamedSenders) && to != "":
-		return "only certain people can send to " + to + "."
+		return v.lang.T("why not sent::only certain people can send to {address}.", to)
 	case kind == covey.Denied && to != "":
-		return "this server does not send mail to external addresses such as " + to + "."
+		return v.lang.T("why not sent::this server does not send mail to external addresses such as {address}.", to)
 	case kind == covey.Invalid, kind == covey.Denied, kind == covey.Limit, kind == covey.TooBig:
-		text := covey.Bound("the message was rejected")
-		errors.As(err, &text)
-		return string(text) + "."
+		if text, ok := errors.AsType[covey.Bound](err); ok && v.lang == nil {
+			return strings.TrimSuffix(string(text), ".") + "." // English continues in lower case
+		}
+		return v.lang.Error(err, "why not sent::the message was rejected.")
 	case kind == covey.DiskFull:
-		return "the server is out of disk space."
+		return v.lang.T("why not sent::the server is out of disk space.")
 	case kind.Temporary():
-		return "the server is temporarily unavailable. Try again; the message will not be sent twice."
+		return v.lang.T("why not sent::the server is temporarily unavailable. Try again; the message will not be sent twice.")
 	}
 	v.s.log.Warn("cannot send message", "account", v.account.Address.String(), "err", err)
-	return "something went wrong. The error has been logged."
+	return v.lang.T("why not sent::something went wrong. The error has been logged.")
 }

@@ -151,7 +151,7 @@ func (v sendHandler) unsubscribe() error {
 	}
 	link := found[o.msg.UID]
 	if link == nil || link.To == "" {
-		return userError{Status: 404, Text: "This message has no unsubscribe address."}
+		return userError{Status: 404, Text: v.lang.T("This message has no unsubscribe address.")}
 	}
 	header, err := o.header()
 	if err != nil {

@@ -44,7 +44,7 @@ func TestRecipientNames(t *testing.T) {
 		{`"Lee, Ann" <ann@example.org>`, "Marcus <mw@example.org>", "Lee, Ann and Marcus"},
 		{"", "Marcus <mw@example.org>, a@example.org, b@example.org", "Marcus and 2 others"},
 	} {
-		if got := recipientNames(&submission.Fields{To: tt.to, Cc: tt.cc}); got != tt.want {
+		if got := sentToText(nil, &submission.Fields{To: tt.to, Cc: tt.cc}); got != "Sent to "+tt.want+"." {
 			t.Errorf("To %q, Cc %q: got %q, want %q", tt.to, tt.cc, got, tt.want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"net/mail"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
@@ -83,8 +84,10 @@ func parseAddress(text string) (*mail.Address, error) {
 }
 
 // Split splits a list at its separators, except inside quotes and angle brackets. It keeps an
-// unquoted name that contains a comma in one piece, as in: Lee, Ann <ann@example.org>.
+// unquoted name that contains a comma in one piece, as in: Lee, Ann <ann@example.org>. The separators of
+// East Asian input methods count only after an address, because names and comments contain them unquoted.
 func Split(text string) (list []string) {
+	var sawAt, comment bool
 	quoted, bracket, from := false, false, 0
 	names, namesFrom := 0, 0 // how many trailing elements of list may be part of a name, and their offset in text
 	cut := func(to int) {
@@ -101,7 +104,9 @@ func Split(text string) (list []string) {
 		if names++; item == "" || strings.ContainsAny(item, "@<") || to == len(text) || text[to] != ',' {
 			names = 0
 		}
-		from = min(to+1, len(text))
+		_, width := utf8.DecodeRuneInString(text[to:])
+		from = to + width
+		sawAt, comment = false, false
 	}
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
@@ -116,6 +121,14 @@ func Split(text string) (list []string) {
 			bracket = false
 		case !bracket && (c == ',' || c == ';' || c == '\n'):
 			cut(i)
+		case c == '@':
+			sawAt = true
+		case c == '(' || c == ')':
+			comment = c == '('
+		case sawAt && !bracket && !comment:
+			if r, _ := utf8.DecodeRuneInString(text[i:]); strings.ContainsRune("，、；", r) {
+				cut(i)
+			}
 		}
 	}
 	cut(len(text))

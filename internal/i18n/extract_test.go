@@ -19,7 +19,11 @@ import (
 // errorSources has prefixes of the files whose errors can reach a user's page. Each comes with the functions
 // that take a message there, besides Bound and Boundf.
 var errorSources = map[string][]string{
-	"webmail/": nil,
+	"submission/":          {"userError"},
+	"internal/addrlist/":   nil,
+	"delivery/expand.go":   nil,
+	"delivery/outgoing.go": nil,
+	"webmail/":             nil,
 }
 
 // An extraction collects the texts in the repository.

@@ -2,6 +2,8 @@
 // so each text must be a literal in double quotes.
 "use strict";
 (() => {
+	// An inline reply runs this script again, in case its page was opened before an upgrade and lacks it.
+	if (typeof window.tr === "function") return;
 	const {texts = {}, forms = ""} = JSON.parse(document.currentScript.dataset.texts ?? "{}");
 	const english = (text) => text.replace(/^.*?::/, "");
 	const fill = (text, values) => text.replace(/\{(\w+)\}/g, (_, name) => values[name]);
@@ -15,6 +17,10 @@
 		const form = forms[n < 200 ? n : 100 + n % 100];
 		return fill(texts[one]?.[form] ?? english(n === 1 ? one : many), values);
 	};
+
+	// dateLocale is the user's date and time format, or else that of the page's language.
+	const {lang, dataset} = document.documentElement;
+	window.dateLocale = dataset.language ?? (lang === "en" ? "en-GB" : lang);
 
 	// composing reports whether a key belongs to an input method. Safari ends the composition before the
 	// keydown of the Enter that confirms it, and marks that event only with code 229.

@@ -121,13 +121,18 @@
 		if (link !== target) target?.classList.remove("drop");
 		(target = link)?.classList.add("drop");
 	};
+	const dragText = (everything) => {
+		const messages = form.querySelector("[name=show][value=conversations]"), n = dragged.length;
+		if (everything) return messages ? tr("Move all messages") : tr("Move all conversations");
+		return messages ? trn("Move {n} message", "Move {n} messages", {n}) : trn("Move {n} conversation", "Move {n} conversations", {n});
+	};
 	form.addEventListener("dragstart", (e) => {
 		const row = e.target.closest?.(".rows > li");
 		if (!row?.querySelector(".quick")) return; // the mailbox is read-only
 		dragged = checkbox(row).checked ? checked() : [row];
-		const everything = checkbox(row).checked && form.elements.all?.checked, noun = form.querySelector("[name=show][value=conversations]") ? "message" : "conversation";
+		const everything = checkbox(row).checked && form.elements.all?.checked;
 		const label = Object.assign(document.createElement("div"), {
-			className: "dragging", textContent: `Move ${everything ? "all" : dragged.length} ${noun}${everything || dragged.length > 1 ? "s" : ""}`,
+			className: "dragging", textContent: dragText(everything),
 		});
 		document.body.append(label);
 		e.dataTransfer.setDragImage(label, -12, -8);

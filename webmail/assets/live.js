@@ -17,7 +17,7 @@
 		if (to) statusLine.append(" ", Object.assign(document.createElement("a"), {textContent: label, href: to, target: to === "/login" ? "_blank" : ""}));
 	};
 
-	addEventListener("userChanged", () => showStatus("A different user has logged in from another tab, so this page is out of date. No changes were made.", "Go to Inbox", "/"));
+	addEventListener("userChanged", () => showStatus(tr("A different user has logged in from another tab, so this page is out of date. No changes were made."), tr("Go to Inbox"), "/"));
 
 	// alive checks whether the mailbox is reachable. It returns "yes", "no", or "over" if the session has ended.
 	const {prefix = "", mailbox} = document.documentElement.dataset; // set in a shared mailbox
@@ -37,7 +37,7 @@
 	const reconnect = () => reconnecting ??= (async () => {
 		let state;
 		for (let n = 0; (state = await alive()) === "no"; n++) {
-			showStatus("Can't reach the server. Retrying… Anything you've typed is still here.");
+			showStatus(tr("Can't reach the server. Retrying… Anything you've typed is still here."));
 			await pause(Math.min(500 * (n + 1), 3000));
 		}
 		reconnecting = undefined;
@@ -115,7 +115,8 @@
 	const count = /^\(\d+\) /;
 	const applyUpdate = (page) => {
 		const unread = page.title.match(count)?.[0] ?? "";
-		if (parseInt(unread.slice(1)) > (parseInt(document.title.match(count)?.[0].slice(1)) || 0)) announcer.textContent = "New mail. " + unread + "unread.";
+		const n = parseInt(unread.slice(1));
+		if (n > (parseInt(document.title.match(count)?.[0].slice(1)) || 0)) announcer.textContent = trn("New mail. ({n}) unread.", "New mail. ({n}) unread.", {n});
 		document.title = unread + document.title.replace(count, "");
 		const now = (s) => page.querySelector(s);
 		showCounts(page);
@@ -175,7 +176,7 @@
 	// and {unread} (the counts of shared mailboxes).
 	const channel = new BroadcastChannel("covey" + prefix);
 	let loggedOut = false, listening = false, holdsStream = false;
-	const showLoggedOut = () => showStatus("You've been logged out. Anything you've typed is still here.", "Log in", "/login");
+	const showLoggedOut = () => showStatus(tr("You've been logged out. Anything you've typed is still here."), tr("Log in"), "/login");
 	// leaveShared finds out which session has ended. A page without typed text goes to the user's own mailbox.
 	const leaveShared = async () => {
 		const state = await alive();
@@ -183,8 +184,8 @@
 		if (!accessLost) return showLoggedOut();
 		if (![...document.querySelectorAll(".letter")].some((form) => form.checkVisibility())) return location.replace(mailboxURL("/"));
 		const changed = accessLost === "changed";
-		showStatus((changed ? `Your session in ${mailbox} has ended.` : `You no longer have access to ${mailbox}.`) + " Anything you've typed is still here.",
-			changed ? "Open it again" : "Go to your own mailbox", changed ? mailboxURL("/open") : "/");
+		showStatus((changed ? tr("Your session in {mailbox} has ended.", {mailbox}) : tr("You no longer have access to {mailbox}.", {mailbox})) + " " + tr("Anything you've typed is still here."),
+			changed ? tr("Open it again") : tr("Go to your own mailbox"), changed ? mailboxURL("/open") : "/");
 		statusLine.lastChild.target = "_blank";
 	};
 	const handleEvent = (event) => {
@@ -310,7 +311,7 @@
 	// The submit succeeded if this page is its response or a redirect from it. Some proxies suppress the referrer.
 	const submitted = () => document.referrer === saved.from || !document.referrer && performance.getEntriesByType("navigation")[0]?.redirectCount > 0;
 	if (saved && document.body.matches(".at-problem")) {
-		showStatus("Your text has been kept.", "Restore it", retryURL.href);
+		showStatus(tr("Your text has been kept."), tr("Restore it"), retryURL.href);
 	} else if (saved && submitted() && pageURL() !== retryURL.href) {
 		sessionStorage.removeItem("sent");
 	} else if (saved && [saved.page, retryURL.href].includes(pageURL())) {
@@ -320,9 +321,9 @@
 			if (e.type !== "checkbox") e.value = value;
 		}
 		form?.dispatchEvent(new CustomEvent("restored", {detail: new Map(saved.fields)})); // for the formatting editor
-		if (form) showStatus("Your text was restored. It may not have been saved yet.");
+		if (form) showStatus(tr("Your text was restored. It may not have been saved yet."));
 		sessionStorage.removeItem("sent");
 	} else if (saved) {
-		showStatus("The server didn't respond to the form you submitted.", "Restore it", saved.page);
+		showStatus(tr("The server didn't respond to the form you submitted."), tr("Restore it"), saved.page);
 	}
 })();

@@ -4,7 +4,7 @@
 	const $ = (s) => document.querySelector(s), all = (s) => [...document.querySelectorAll(s)];
 
 	// If a different user has logged in from another tab, block forms: they would act on that user's account.
-	const {user, zone: timeZone, language = "en-GB"} = document.documentElement.dataset;
+	const {user, zone: timeZone} = document.documentElement.dataset;
 	window.userChanged = () => Boolean(user) && (document.cookie.match(/(?:^|; )covey_user=(\w+)/)?.[1] ?? user) !== user;
 	addEventListener("submit", (e) => {
 		if (!userChanged()) return;
@@ -15,9 +15,9 @@
 
 	// Format times in the user's chosen time zone and language. The default zone is the browser's.
 	const day = (d) => d.toLocaleDateString("en-GB", {timeZone});
-	const short = (d, now = new Date()) => day(d) === day(now) ? d.toLocaleTimeString(language, {timeZone, hour: "2-digit", minute: "2-digit"})
-		: d.toLocaleDateString(language, {timeZone, day: "numeric", month: "short", year: Math.abs(now - d) < 300 * 864e5 ? undefined : "numeric"});
-	const long = (d) => d.toLocaleString(language, {timeZone, weekday: "short", day: "numeric", month: "short", year: "numeric", hour: "2-digit", minute: "2-digit"});
+	const short = (d, now = new Date()) => day(d) === day(now) ? d.toLocaleTimeString(dateLocale, {timeZone, hour: "2-digit", minute: "2-digit"})
+		: d.toLocaleDateString(dateLocale, {timeZone, day: "numeric", month: "short", year: Math.abs(now - d) < 300 * 864e5 ? undefined : "numeric"});
+	const long = (d) => d.toLocaleString(dateLocale, {timeZone, weekday: "short", day: "numeric", month: "short", year: "numeric", hour: "2-digit", minute: "2-digit"});
 	const zoneList = $("#zones");
 	if (zoneList) zoneList.append(...Intl.supportedValuesOf("timeZone").map((z) => new Option(z)));
 	const formatTimes = (page) => page.querySelectorAll("time").forEach((t) => {
@@ -58,7 +58,7 @@
 	const menu = $(".account");
 	addEventListener("click", (e) => { if (menu?.open && !menu.contains(e.target)) menu.open = false; });
 	addEventListener("keydown", (e) => {
-		if (e.key !== "Escape" || !menu?.open) return;
+		if (composing(e) || e.key !== "Escape" || !menu?.open) return;
 		menu.open = false;
 		menu.firstElementChild.focus();
 	});
@@ -112,7 +112,7 @@
 		let focused = document.activeElement;
 		if (focused === document.body) focused = $(".rows :target a") ?? focused; // the row that the user has just returned to
 		const typing = $(".letter") && !focused?.closest(".rows") || focused?.matches("input:not([type=checkbox]), textarea, select, [contenteditable]");
-		if (typing || e.ctrlKey || e.metaKey || e.altKey || help?.open) return;
+		if (typing || composing(e) || e.ctrlKey || e.metaKey || e.altKey || help?.open) return;
 		if (e.key === "?" && help) return help.showModal();
 		if (shortcutsOff()) return;
 		const item = focused?.closest(".rows li"), box = item?.querySelector("input");

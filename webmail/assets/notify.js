@@ -33,7 +33,7 @@
 		const news = await r.json(), messages = news.messages.filter((m) => !shown.includes(m.id));
 		if (userChanged()) return;
 		save({cursor: news.cursor, shown: [...shown, ...messages.map((m) => m.id)].slice(-100)});
-		if (news.count > news.messages.length) return show(news.count + " new messages", [...new Set(news.messages.map((m) => m.from))].join(", "), "many" + news.cursor.after, "/");
+		if (news.count > news.messages.length) return show(trn("{n} new message", "{n} new messages", {n: news.count}), [...new Set(news.messages.map((m) => m.from))].join(", "), "many" + news.cursor.after, "/");
 		for (const m of messages) await show(m.from, m.subject, m.id, m.url);
 	};
 
@@ -62,9 +62,9 @@
 	const render = () => {
 		const blocked = Notification.permission === "denied";
 		button.hidden = blocked;
-		button.textContent = enabled() ? "Turn off notifications" : "Turn on notifications";
-		status.textContent = blocked ? "Notifications are blocked. Allow them in your browser's settings for this site, then reload this page."
-			: `Notifications are ${enabled() ? "on" : "off"} in this browser.`;
+		button.textContent = enabled() ? tr("Turn off notifications") : tr("Turn on notifications");
+		status.textContent = blocked ? tr("Notifications are blocked. Allow them in your browser's settings for this site, then reload this page.")
+			: enabled() ? tr("Notifications are on in this browser.") : tr("Notifications are off in this browser.");
 	};
 	button.addEventListener("click", async () => {
 		if (enabled()) {

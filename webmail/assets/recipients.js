@@ -16,14 +16,21 @@
 	// split cuts a list as package addrlist does. The last item is the text after the last separator.
 	const split = (text) => {
 		const items = [""];
-		let quoted = false, bracket = false, escaped = false;
+		let quoted = false, bracket = false, escaped = false, sawAt = false, comment = false;
 		for (const c of text) {
 			if (escaped) escaped = false;
 			else if (quoted) escaped = c === "\\", quoted = c !== '"';
 			else if (c === '"') quoted = true;
 			else if (c === "<" || c === ">") bracket = c === "<";
-			if (!quoted && !bracket && /[,;\n]/.test(c)) items.push(c === "," ? "," : "");
-			else items[items.length - 1] += c;
+			else if (c === "(" || c === ")") comment = c === "(";
+			else if (c === "@") sawAt = true;
+			const separates = /[,;\n]/.test(c) || sawAt && !comment && /[，、；]/.test(c);
+			if (separates && !quoted && !bracket) {
+				items.push(c === "," ? "," : "");
+				sawAt = comment = false;
+			} else {
+				items[items.length - 1] += c;
+			}
 		}
 		// Join the parts of an unquoted name such as: Lee, Ann <ann@example.org>.
 		for (let i = items.length - 1; i > 0; i--) {
@@ -61,7 +68,7 @@
 
 	// addSuggestions turns an input into a combobox. It offers the addresses for which isNew is true.
 	const addSuggestions = (input, isNew, choose) => {
-		const id = "people-" + input.name, list = element("ul", {id, class: "people", role: "listbox", "aria-label": "Suggestions", hidden: ""});
+		const id = "people-" + input.name, list = element("ul", {id, class: "people", role: "listbox", "aria-label": tr("Suggestions"), hidden: ""});
 		input.closest(".field").append(list);
 		for (const [key, value] of Object.entries({role: "combobox", "aria-autocomplete": "list", "aria-expanded": "false", "aria-controls": id})) input.setAttribute(key, value);
 		let at = -1, searchTimer;
@@ -105,7 +112,7 @@
 		input.addEventListener("focus", () => lookUp(""), {once: true});
 		input.addEventListener("blur", close);
 		input.addEventListener("keydown", (e) => {
-			if (list.hidden || e.isComposing || e.ctrlKey || e.metaKey) return;
+			if (list.hidden || composing(e) || e.ctrlKey || e.metaKey) return;
 			const n = list.children.length, picks = e.key === "Enter" || e.key === "Tab" && !e.shiftKey;
 			if (e.key === "ArrowDown") select((at + 1) % n);
 			else if (e.key === "ArrowUp") select(at > 0 ? at - 1 : n - 1);
@@ -119,16 +126,20 @@
 
 	const newChip = (text) => {
 		const {name, address, problem} = parse(text), full = name ? `${name} <${address}>` : address;
-		const label = problem ? `${full} (${problem} address)` : full;
+		const label = {
+			invalid: tr("{recipient} (invalid address)", {recipient: full}),
+			incomplete: tr("{recipient} (incomplete address)", {recipient: full}),
+		}[problem] ?? full;
 		return element("span", {class: ("chip " + problem).trim(), "data-text": text},
 			element("button", {type: "button", tabindex: -1, title: label, "aria-label": label, dir: "auto"}, problem ? full : name || address),
-			element("button", {type: "button", tabindex: -1, class: "remove", title: "Remove", "aria-label": "Remove " + full}, "×"));
+			element("button", {type: "button", tabindex: -1, class: "remove", title: tr("Remove"), "aria-label": tr("Remove {name}", {name: full})}, "×"));
 	};
 
 	// addChips replaces a plain field with chips and an input for the address that is being typed.
 	const addChips = (plain) => {
 		const {name, id} = plain, count = plain.parentElement.querySelector("small"), hadFocus = document.activeElement === plain;
-		const box = element("div", {class: "chips", role: "group", "aria-label": plain.labels[0].textContent + " recipients"});
+		const label = {to: tr("address field::To recipients"), cc: tr("address field::Cc recipients"), bcc: tr("address field::Bcc recipients")}[name];
+		const box = element("div", {class: "chips", role: "group", "aria-label": label});
 		const initial = split(plain.value), input = plain.matches("input") ? plain : element("input", {id, name, autocomplete: "off", spellcheck: "false", inputmode: "email"});
 		input.setAttribute("aria-describedby", count.id);
 		plain.replaceWith(box);
@@ -139,7 +150,10 @@
 			.map((s, i, list) => i === list.length - 1 ? s : s + (s.includes("@") ? "," : ";")).join(" "); // before a comma, a word would be read as part of the next name
 		const showCount = () => {
 			const n = chips().length, invalid = box.querySelectorAll(".invalid").length;
-			count.textContent = [n > 1 && `${n} recipients`, invalid && `${invalid} invalid`].filter(Boolean).join(", ");
+			count.textContent = [
+				n > 1 && trn("{n} recipient", "{n} recipients", {n}),
+				invalid && trn("recipients::{n} invalid", "{n} invalid", {n: invalid}),
+			].filter(Boolean).join(", ");
 		};
 		const changed = (message) => {
 			showCount();
@@ -157,7 +171,8 @@
 			const added = insert(items);
 			input.value = rest;
 			while (input.nextSibling) input.before(input.nextSibling); // the input was in the place of an edited chip
-			changed(added.length === 1 ? "Added " + added[0].firstChild.title : added.length ? `Added ${added.length} addresses. ${count.textContent}` : "");
+			if (added.length > 1) changed(trn("Added {n} address.", "Added {n} addresses.", {n: added.length}) + " " + count.textContent);
+			else changed(added.length ? tr("Added {recipient}", {recipient: added[0].firstChild.title}) : "");
 		};
 		const commitTyped = () => { if (input.value || input.nextSibling) commit(split(input.value)); };
 		const edit = (chip) => {
@@ -172,7 +187,7 @@
 		const remove = (chip, next) => {
 			focus(next);
 			chip.remove();
-			changed("Removed " + chip.firstChild.title);
+			changed(tr("Removed {recipient}", {recipient: chip.firstChild.title}));
 		};
 
 		input.value = initial.at(-1).includes("@") ? "" : initial.pop(); // a name that was saved while it was being typed
@@ -183,10 +198,15 @@
 		addSuggestions(input, isNew, (text) => commit([text]));
 
 		input.addEventListener("input", (e) => { // not keydown, which virtual keyboards do not report
-			if (e.isComposing || input.selectionStart < input.value.length) return;
+			const composed = e.isComposing || /Composition/.test(e.inputType); // Safari may report only the type
+			if (composed || input.selectionStart < input.value.length) return;
 			const items = split(input.value);
 			if (items.length > 1 && items.at(-2).includes("@")) commit(items.slice(0, -1), items.at(-1));
 			else if (e.data === " " && !parse(items[0]).problem) commitTyped();
+		});
+		input.addEventListener("compositionend", (e) => { // an input method composes separators too
+			const items = split(input.value);
+			if (e.data && items.at(-1) === "" && items.at(-2)?.includes("@")) commit(items);
 		});
 		input.addEventListener("paste", (e) => {
 			const text = e.clipboardData.getData("text/plain");
@@ -196,7 +216,7 @@
 		});
 		input.addEventListener("blur", () => { if (document.activeElement !== input) commitTyped(); }); // not when the user switches windows
 		input.addEventListener("keydown", (e) => {
-			if (e.isComposing || e.ctrlKey || e.metaKey || e.altKey) return;
+			if (composing(e) || e.ctrlKey || e.metaKey || e.altKey) return;
 			if (e.key === "Enter") commitTyped();
 			else if ((e.key === "Backspace" || e.key === "ArrowLeft") && !input.selectionEnd && input.previousSibling) focus(input.previousSibling);
 			else return;
@@ -204,7 +224,7 @@
 		});
 		box.addEventListener("keydown", (e) => {
 			const chip = e.target.closest(".chip");
-			if (!chip || e.ctrlKey || e.metaKey || e.altKey) return;
+			if (!chip || composing(e) || e.ctrlKey || e.metaKey || e.altKey) return;
 			if (e.key === "ArrowLeft") focus(chip.previousSibling ?? chip);
 			else if (e.key === "ArrowRight") focus(chip.nextSibling);
 			else if (e.key === "Home") focus(box.firstChild);

@@ -23,7 +23,12 @@
 
 	// quoteStart returns the index of the line that introduces the quoted or forwarded message, if there is one.
 	const quoteStart = (lines) => {
-		const at = lines.findIndex((s, i) => /^-+ Forwarded message -+$/.test(s) || s.endsWith(" wrote:") && lines[i + 1]?.startsWith(">"));
+		// A draft can be in any language, so the lines are recognized by their shape. An attribution has a
+		// time, unless the original has no date.
+		const forwards = (s, i) => /^-{10} .+ -{10}$/.test(s) && /: |^$/.test(lines[i + 1]);
+		const introduces = (s, i) => s.endsWith(":") && lines[i + 1]?.startsWith(">");
+		let at = lines.findIndex((s, i) => forwards(s, i) || introduces(s, i) && /\d:\d\d/.test(s));
+		if (at < 0) at = lines.findIndex(introduces);
 		return at < 0 || !answers.value ? lines.length : at;
 	};
 	// plan returns the index and number of the lines to replace, and the new lines. It returns nothing if the

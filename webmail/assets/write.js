@@ -63,11 +63,11 @@
 	// errorText returns the message for a failed request. Status 0 means that there was no response.
 	const errorText = (status, body) => {
 		try { return JSON.parse(body).error; } catch {}
-		if (status === 0) return "The server cannot be reached.";
-		return status === 403 ? "Your session has expired. Please log in again in another tab." : "The server is temporarily unavailable.";
+		if (status === 0) return tr("The server cannot be reached.");
+		return status === 403 ? tr("Your session has expired. Please log in again in another tab.") : tr("The server is temporarily unavailable.");
 	};
 	const post = async (path, body, more) => {
-		if (userChanged()) throw new Error("A different user is now logged in to this browser.");
+		if (userChanged()) throw new Error(tr("A different user is now logged in to this browser."));
 		let r, responseText = "";
 		try {
 			r = await fetch(mailboxURL(path), {method: "POST", body, ...more});
@@ -77,17 +77,18 @@
 		return r;
 	};
 	// onSaved records the saved version. The server returns a new ID if it forked the draft because another tab changed it.
-	let forkNote = "";
+	let forked = false;
 	const onSaved = (typed, newID) => {
 		known.value = typed;
 		if (newID) {
 			id.value = newID;
 			form.elements.draft.value = "";
-			forkNote = " as a separate draft, because the original was changed in another tab";
+			forked = true;
 			stored = false;
 		}
 		markStored();
-		setStatus("Saved " + new Date().toLocaleTimeString("en-GB", {hour: "2-digit", minute: "2-digit"}) + forkNote);
+		const time = new Date().toLocaleTimeString(dateLocale, {hour: "2-digit", minute: "2-digit"});
+		setStatus(forked ? tr("Saved {time} as a separate draft, because the original was changed in another tab", {time}) : tr("Saved {time}", {time}));
 		if (newID) state.setAttribute("role", "alert");
 	};
 	const fitsKeepalive = (all) => new Blob([all]).size < 50000; // browsers limit requests sent while a page unloads
@@ -107,7 +108,7 @@
 			if (!submitted) flushTimer = setTimeout(flush, flushDelay);
 		}, (e) => {
 			failed = true;
-			setStatus("Not saved: " + e.message, true);
+			setStatus(tr("Not saved: {reason}", {reason: e.message}), true);
 			clearTimeout(timer);
 			timer = setTimeout(save, retryDelay);
 			return e;
@@ -119,7 +120,7 @@
 		clearTimeout(flushTimer);
 		if (!stored || submitted) return;
 		post("/settle", new URLSearchParams({id: id.value}), {keepalive: true}).catch((e) => {
-			if (e.status && !saving) setStatus("Saved, but not yet in Drafts: " + e.message, true);
+			if (e.status && !saving) setStatus(tr("Saved, but not yet in Drafts: {reason}", {reason: e.message}), true);
 		});
 	};
 	const onChange = () => {
@@ -163,10 +164,15 @@
 	// Files are uploaded as soon as they are chosen, one batch at a time.
 	const files = $(".files"), total = $(".total"), maxBytes = Number(form.dataset.most), limit = total.textContent;
 	let uploading = null, missing = []; // missing lists the files that failed to upload
-	const size = (n) => n < 1000 ? n + " B" : n < 1e6 ? Math.round(n / 1000) + " KB" : (n / 1e6).toFixed(1) + " MB";
+	const size = (n) => {
+		if (n < 1000) return tr("{size} B", {size: n});
+		if (n < 1e6) return tr("{size} KB", {size: Math.round(n / 1000)});
+		const [whole, tenths] = (n / 1e6).toFixed(1).split(".");
+		return tr("{whole}.{tenths} MB", {whole, tenths});
+	};
 	const attached = () => [...files.children].reduce((n, li) => n + Number(li.dataset.size), 0);
 	const updateTotal = () => {
-		total.textContent = files.children.length ? `${size(attached())} of ${size(maxBytes)}` : limit;
+		total.textContent = files.children.length ? tr("{size} of {limit}", {size: size(attached()), limit: size(maxBytes)}) : limit;
 		total.classList.remove("bad");
 	};
 	const showFileError = (message) => {
@@ -174,8 +180,8 @@
 		total.classList.add("bad");
 	};
 	const addRemoveButton = (li, name, onRemove) => {
-		const removeButton = element("button", {type: "button", className: "off", title: "Remove", textContent: "×"});
-		removeButton.setAttribute("aria-label", "Remove " + name);
+		const removeButton = element("button", {type: "button", className: "off", title: tr("Remove"), textContent: "×"});
+		removeButton.setAttribute("aria-label", tr("Remove {name}", {name}));
 		removeButton.addEventListener("click", () => {
 			li.remove();
 			updateTotal();
@@ -196,7 +202,7 @@
 	// upload attaches a batch of files. With an imageID, the only file is an inline image instead.
 	const upload = (batch, imageID) => new Promise((done) => {
 		const names = batch.map((f) => f.name).join(", "), bar = element("progress", {max: 1, value: 0});
-		bar.setAttribute("aria-label", "Uploading " + names);
+		bar.setAttribute("aria-label", tr("Uploading {files}", {files: names}));
 		const li = element("li", {className: "coming"}, element("span", {textContent: names}), bar), r = new XMLHttpRequest();
 		let canceled = false;
 		li.dataset.size = batch.reduce((n, f) => n + f.size, 0);
@@ -227,7 +233,7 @@
 			if (r.status !== 200 && imageID) removeImage(imageID);
 			if (r.status !== 200 && !canceled) {
 				missing.push(...batch.map((f) => f.name));
-				showFileError(`Could not attach ${names}. ${errorText(r.status, r.response)} Please try again.`);
+				showFileError(tr("Could not attach {files}. {reason} Please try again.", {files: names, reason: errorText(r.status, r.response)}));
 			}
 			done();
 		});
@@ -236,10 +242,13 @@
 	});
 	// attachFiles queues an upload and returns true, or shows why it cannot.
 	const attachFiles = (list, imageID) => {
-		if (userChanged()) return showFileError("Not attached: a different user is now logged in to this browser.");
+		if (userChanged()) return showFileError(tr("Not attached: a different user is now logged in to this browser."));
 		const batch = [...list], more = batch.reduce((n, f) => n + f.size, 0);
 		if (!batch.length) return;
-		if (attached() + more > maxBytes) return showFileError(`Attachments too large: adding ${batch.map((f) => f.name).join(", ")} would make ${size(attached() + more)}, and the limit is ${size(maxBytes)}.`);
+		if (attached() + more > maxBytes) {
+			const values = {files: batch.map((f) => f.name).join(", "), size: size(attached() + more), limit: size(maxBytes)};
+			return showFileError(tr("Attachments too large: adding {files} would make {size}, and the limit is {limit}.", values));
+		}
 		const before = uploading, thisUpload = (async () => {
 			await before;
 			await upload(batch, imageID);
@@ -287,7 +296,7 @@
 		e.preventDefault();
 		form.classList.remove("over");
 		const folder = [...e.dataTransfer.items].some((i) => i.webkitGetAsEntry?.()?.isDirectory);
-		folder ? showFileError("Folders cannot be attached. Compress the folder into a ZIP file first.") : attachFiles(e.dataTransfer.files);
+		folder ? showFileError(tr("Folders cannot be attached. Compress the folder into a ZIP file first.")) : attachFiles(e.dataTransfer.files);
 	});
 	form.addEventListener("paste", (e) => {
 		if (e.defaultPrevented || !e.clipboardData.files.length || e.clipboardData.types.includes("text/plain")) return;
@@ -295,12 +304,12 @@
 		attachFiles(e.clipboardData.files);
 	});
 
-	// Words that mention an attachment, in several common languages.
+	// Words that mention an attachment, in several common languages. Japanese and Korean join them to the next word.
 	const mentionsAttachment = new RegExp("(?<!\\p{L})(" + [
 		"attach(ed|ments?|ing)?", "enclosed", "anbei", "im anhang", "(in der|als) anlagen?", "angeh[äa]ngt", "beigef[üu]gt", "ci-joints?", "ci-jointes?", "pi[èe]ces? jointes?", "adjunt[oa]s?",
 		"in allegato", "allegat[oi]", "em anexo", "anexos?", "bijlagen?", "bijgevoegd", "bifogad", "bifogar", "vedlagt", "vedhæftet", "liitteenä", "w załączniku", "v příloze",
-		"во вложении", "у вкладенні",
-	].join("|") + ")(?!\\p{L})", "iu");
+		"во вложении", "у вкладенні", "anexad[oa]s?", "anexei", "adjunt(é|amos|ad[oa]s?)", "je (vous |te )?joins", "angeh[äa]ngte[mnrs]?", "załączamy?", "załączniki?", "w załączeniu",
+	].join("|") + ")(?!\\p{L})|添付|첨부", "iu");
 
 	// Submitting waits for saves and uploads in flight. If the server is unreachable, live.js keeps the page open.
 	let ready = false;
@@ -309,7 +318,7 @@
 		if (!action) return e.preventDefault(); // Enter was pressed in a field
 		if (!ready && (saving || (!discards && (uploading || serialize(content()) !== saved)))) {
 			e.preventDefault();
-			if (uploading && !discards) setStatus("Uploading attachments…");
+			if (uploading && !discards) setStatus(tr("Uploading attachments…"));
 			while (uploading && !discards) await uploading;
 			await saving;
 			if (!discards) await save();
@@ -322,11 +331,12 @@
 		const typedText = [...text.value.split("\n").filter((l) => !l.startsWith(">") && !quoted.has(l) && !quotedLines.has(l)), subject.value].join("\n");
 		const asks = /^\/(send|later)$/.test(action) && button.name !== "confirmed"; // "Send anyway" comes after these questions
 		if (asks && !files.children.length && !$(".rich img[data-src^='cid:']") && mentionsAttachment.test(typedText) &&
-			!confirm("You mentioned an attachment but didn't attach one. Send anyway?")) {
+			!confirm(tr("You mentioned an attachment but didn't attach one. Send anyway?"))) {
 			e.preventDefault();
 			return;
 		}
-		if (asks && missing.length && !confirm(`${missing.join(", ")} could not be attached. Send anyway?`)) {
+		if (asks && missing.length &&
+			!confirm(trn("{files} could not be attached. Send anyway?", "{files} could not be attached. Send anyway?", {n: missing.length, files: missing.join(", ")}))) {
 			e.preventDefault();
 			return;
 		}
@@ -342,7 +352,7 @@
 		onChange();
 	});
 	form.addEventListener("keydown", (e) => {
-		if (e.key !== "Enter" || !e.ctrlKey && !e.metaKey) return;
+		if (composing(e) || e.key !== "Enter" || !e.ctrlKey && !e.metaKey) return;
 		e.preventDefault();
 		$(".send [formaction$='/send']")?.click();
 	});
@@ -357,7 +367,7 @@
 	more.firstElementChild.addEventListener("click", () => setTimeout(() => { if (more.open) form.elements.cc.focus(); }));
 
 	// Let the user enter a From address that is not in the list.
-	const from = form.elements.from, other = element("option", {value: "", textContent: "Other address…"});
+	const from = form.elements.from, other = element("option", {value: "", textContent: tr("Other address…")});
 	from.append(other);
 	from.addEventListener("change", () => {
 		if (from.value) return;

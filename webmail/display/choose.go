@@ -25,6 +25,10 @@ type Shown struct {
 	Invitations []File            // calendar parts; these are not in Files
 	Encrypted   string            // "PGP" or "S/MIME" if the message has an encrypted part, which is listed in Files
 
+	// Language is the BCP 47 tag of the language in which Quote writes the attribution. The caller may set it.
+	// The default is English.
+	Language string
+
 	sum   *message.Summary
 	want  Want
 	named map[string]Leaf // parts that HTML can reference, by "cid:" plus Content-ID and by Content-Location

@@ -19,27 +19,36 @@ const (
 )
 
 const (
-	attributionVerbs = `wrote|writes|schrieb|a écrit|escribió|escreveu|ha scritto|schreef|skrev|kirjoitti|napisał|napsal|írta|yazdı|пишет|писал|написал|έγραψε|写道|寫道|작성|のメール|書きました`
-	fromLabels       = `from|von|de|da|van|från|fra|od|от|发件人|寄件者|差出人|보낸 사람`
-	fieldLabels      = `sent|date|to|subject|gesendet|datum|an|envoyé|à|enviado|enviado el|enviada em|fecha|para|inviato|data|verzonden|skickat|sendt|wysłano|отправлено|发送时间|寄件日期|送信日時|보낸 날짜`
+	attributionVerbs = `wrote|writes|schrieb|a écrit|escribió|escreveu|ha scritto|schreef|skrev|kirjoitti|napisał|pisze|napsal|írta|yazdı|пишет|писал|написал|έγραψε|写道|寫道|작성|쓴 글|のメール|書きました`
+	fromLabels       = `from|von|de|da|van|från|fra|od|от|发件人|寄件者|差出人|送信者|送信元|보낸 ?사람|발신자|nadawca|expéditeur`
+	fieldLabels      = `sent|date|to|subject|gesendet|datum|an|envoyé|à|enviado|enviado el|enviada em|fecha|para|inviato|data|verzonden|skickat|sendt|wysłano|отправлено|发送时间|寄件日期|送信日時|보낸 ?날짜|` +
+		`betreff|objet|sujet|asunto|assunto|enviada|temat|do|日付|日時|件名|宛先|날짜|제목|받는 ?사람`
+
+	// The first words of the titles that mail clients put between dashes, and Apple Mail's titles.
+	separatorWords = `original|forwarded|reply|ursprüngliche|weitergeleitete|message|mensaje|mensagem|messaggio|oorspronkelijk|исходное|пересылаемое|原始邮件|` +
+		`wiadomość|oryginalna|przekazana|treść przekazanej|転送|元のメッセージ|전달된|원본`
+	forwardTitles = `begin forwarded message|anfang der weitergeleiteten nachricht|début du message (réexpédié|transféré)|inicio del mensaje reenviado|` +
+		`início da mensagem (re)?encaminhada|początek przekaz(yw)?anej wiadomości|転送されたメッセージ|전달된 메시지( 시작)?`
+
+	labelEnd = `[\s\p{Zs}]?[:：]` // French has a no-break space before the colon
 )
 
 var (
 	// replySubject matches a prefix such as "Re:" or "AW:", which may follow a mailing list's tag.
-	replySubject = regexp.MustCompile(`^\s*(\[[^]]*\]\s*)?\pL{1,6}(\[\d+\])?\s?[:：]`)
+	replySubject = regexp.MustCompile(`^\s*(\[[^]]*\]\s*)?\pL{1,6}(\[\d+\])?` + labelEnd)
 
 	// attribution matches a line that ends in a colon and has a verb such as "wrote", an address at its
 	// end, or a year and a time.
 	attribution = regexp.MustCompile(`(?i)(` + attributionVerbs + `).*[:：]$|(@.*>\s?|\d:\d\d.*\d{4}.*|\d{4}.*\d:\d\d.*)[:：]$`)
 
 	// datedLine matches the start of an attribution, such as "On Monday, 3 May".
-	datedLine = regexp.MustCompile(`^(On|Am|Le|El|Em|Il|Op|Den|Dne|W dniu) .*\d|^\d{4}[-/.年]`)
+	datedLine = regexp.MustCompile(`^(On|Am|Le|El|Em|Il|Op|Den|Dne|W dniu|Dnia|Wiadomość napisana przez|(pon|wt|śr|czw|pt|sob|niedz)\.,) .*\d|^\d{4}[-/.年년]`)
 
 	// separator matches a line such as "-----Original Message-----".
-	separator = regexp.MustCompile(`(?i)^-{2,} ?(original|forwarded|reply|ursprüngliche|weitergeleitete|message|mensaje|mensagem|messaggio|oorspronkelijk|исходное|пересылаемое|原始邮件)[^-]*-{2,}$|^begin forwarded message:$`)
+	separator = regexp.MustCompile(`(?i)^-{2,} ?(` + separatorWords + `)[^-]*-{2,}$|^(` + forwardTitles + `)` + labelEnd + `$`)
 
-	fromLine  = regexp.MustCompile(`(?i)^\*?(` + fromLabels + `)\s?[:：]`)
-	fieldLine = regexp.MustCompile(`(?i)^\*?(` + fieldLabels + `)\s?[:：]`)
+	fromLine  = regexp.MustCompile(`(?i)^\*?(` + fromLabels + `)` + labelEnd)
+	fieldLine = regexp.MustCompile(`(?i)^\*?(` + fieldLabels + `)` + labelEnd)
 )
 
 // MayQuote reports whether the preview in a summary may include quoted text, so that Preview could

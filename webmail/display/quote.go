@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/message"
 )
 
@@ -37,7 +38,19 @@ func Quote(s *Shown, src message.Source, how How, zone *time.Location) (text str
 		mark = ""
 	}
 	text, cut, err = quote(s, src, mark)
-	return Introduction(s.Header, how, zone) + text, cut, err
+	return introduce(i18n.Match(s.Language), s.Header, how, zone) + text, cut, err
+}
+
+// Introduction returns the attribution lines with which Quote begins in English, given the same arguments.
+func Introduction(h *message.Envelope, how How, zone *time.Location) string {
+	return introduce(nil, h, how, zone)
+}
+
+func introduce(lang *i18n.Language, h *message.Envelope, how How, zone *time.Location) string {
+	if how == Forward {
+		return forwardHeader(lang, h, zone)
+	}
+	return replyAttribution(lang, h, zone)
 }
 
 // Plain returns the text of a message like Quote, but without an attribution or added quote marks.
@@ -138,7 +151,7 @@ func withoutSignature(lines []textLine) []textLine {
 	return lines
 }
 
-const quoteDate = "Mon, 2 Jan 2006 at 15:04"
+const quoteDate = i18n.Text("date::{wd}, {day} {mon} {year} at {time}")
 
 // sentIn returns the date of a message in the given zone, or in the sender's if zone is nil.
 func sentIn(h *message.Envelope, zone *time.Location) (time.Time, bool) {
@@ -150,34 +163,35 @@ func sentIn(h *message.Envelope, zone *time.Location) (time.Time, bool) {
 }
 
 // replyAttribution returns the line that precedes the quote in a reply.
-func replyAttribution(h *message.Envelope, zone *time.Location) string {
-	author := "someone"
+func replyAttribution(lang *i18n.Language, h *message.Envelope, zone *time.Location) string {
+	author := lang.T("unknown author::someone")
 	if len(h.From) > 0 {
 		given, _ := h.From[0].Given()
 		author = cmp.Or(h.From[0].NameText(), given, author)
 	}
+	line := lang.T("{author} wrote:", author)
 	if sent, ok := sentIn(h, zone); ok {
-		return "On " + sent.Format(quoteDate) + ", " + author + " wrote:\n"
+		line = lang.T("On {date}, {author} wrote:", lang.Date(sent, quoteDate), author)
 	}
-	return author + " wrote:\n"
+	return strings.TrimRight(line, ":：") + ":\n" // in any language, the line is recognized by its colon
 }
 
 // forwardHeader returns the lines that precede a forwarded message.
-func forwardHeader(h *message.Envelope, zone *time.Location) string {
+func forwardHeader(lang *i18n.Language, h *message.Envelope, zone *time.Location) string {
 	var b strings.Builder
-	b.WriteString("---------- Forwarded message ----------\n")
+	b.WriteString("---------- " + lang.T("Forwarded message") + " ----------\n")
 	field := func(name, value string) {
 		if value != "" {
 			b.WriteString(name + ": " + value + "\n")
 		}
 	}
-	field("From", addresses(h.From))
+	field(lang.T("From"), addresses(h.From))
 	if sent, ok := sentIn(h, zone); ok {
-		field("Date", sent.Format(quoteDate+" -0700"))
+		field(lang.T("Date"), lang.Date(sent, quoteDate)+sent.Format(" -0700"))
 	}
-	field("Subject", h.SubjectText())
-	field("To", addresses(h.To))
-	field("Cc", addresses(h.Cc))
+	field(lang.T("Subject"), h.SubjectText())
+	field(lang.T("To"), addresses(h.To))
+	field(lang.T("Cc"), addresses(h.Cc))
 	b.WriteByte('\n')
 	return b.String()
 }

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/net/html"
 
@@ -150,14 +149,6 @@ func (w *richWriter) lines(text string, o Options) {
 	_ = escaped.Flush() // writing to a buffer cannot fail
 	w.sheet = nil
 	w.write(b.String())
-}
-
-// Introduction returns the attribution lines with which Quote begins, given the same arguments.
-func Introduction(h *message.Envelope, how How, zone *time.Location) string {
-	if how == Forward {
-		return forwardHeader(h, zone)
-	}
-	return replyAttribution(h, zone)
 }
 
 // Related returns the inline image (a multipart/related part) with the given Content-ID.

@@ -1,14 +1,12 @@
 package webmail
 
 import (
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/uidset"
@@ -22,16 +20,16 @@ const (
 
 // An action is a move or flag change that can be applied to selected messages.
 type action struct {
-	to        storage.SpecialUse // move to the folder with this special use
-	pastTense string             // for the confirmation notice
-	set       covey.SystemFlags
-	clear     covey.SystemFlags
+	to    storage.SpecialUse // move to the folder with this special use
+	done  moveText           // for the confirmation notice
+	set   covey.SystemFlags
+	clear covey.SystemFlags
 }
 
 var actions = map[string]action{
-	"archive": {to: storage.Archive, pastTense: "archived"},
-	"junk":    {to: storage.Junk, pastTense: "moved to Spam"},
-	"trash":   {to: storage.Trash, pastTense: "moved to Trash"},
+	"archive": {to: storage.Archive, done: archivedText},
+	"junk":    {to: storage.Junk, done: movedToText("Junk")},
+	"trash":   {to: storage.Trash, done: movedToText("Trash")},
 	"read":    {set: covey.Seen},
 	"unread":  {clear: covey.Seen},
 	"flag":    {set: covey.Flagged},
@@ -69,7 +67,7 @@ func (v listHandler) applyAction() error {
 	if err != nil {
 		return err
 	}
-	n := notice{Text: "No messages selected."}
+	n := notice{Text: v.lang.T("No messages selected.")}
 	if len(s.parts) > 0 {
 		if form.Get("do") == "snooze" {
 			return v.snooze(s, form, next)
@@ -88,7 +86,7 @@ func (v listHandler) applyAction() error {
 			return err
 		}
 		if n.Text != "" && v.scheduler().countCanceled() > canceled {
-			n.Text += " Scheduled sending was canceled."
+			n.Text += " " + v.lang.T("Scheduled sending was canceled.")
 		}
 	}
 	s.finish(n, form, next)
@@ -100,7 +98,7 @@ func (s *selection) finish(n notice, form url.Values, next string) {
 	v := s.v
 	if !s.searchedBackTo.IsZero() { // the search timed out; show a new search for the messages that it did not reach
 		day := s.searchedBackTo.In(v.renderer().zone).AddDate(0, 0, 1).Format(time.DateOnly)
-		n.Text = strings.TrimSpace(n.Text + " The search timed out before reaching the older messages shown below.")
+		n.Text = strings.TrimSpace(n.Text + " " + v.lang.T("The search timed out before reaching the older messages shown below."))
 		next = href("/search", "q", "before:"+day+" "+form.Get("q"))
 	}
 	if n.Text != "" {
@@ -119,15 +117,15 @@ func (s *selection) apply(form url.Values) (notice, error) {
 	case name == "unsnooze":
 		return s.unsnooze(form)
 	case name == "back": // undo: each folder's messages have their own destination
-		a.pastTense = "moved back"
+		a.done = movedBackText
 		if !slices.ContainsFunc(s.parts, func(p folderSelection) bool { return p.to != to }) {
-			a.pastTense = "moved to " + labelOf(s.v.lang, to)
+			a.done = movedToText(to)
 		}
-		return listHandler{s.v}.moveParts(s.parts, 0, a.pastTense)
+		return listHandler{s.v}.moveParts(s.parts, 0, a.done)
 	case name == "move":
-		a.pastTense = "moved to " + labelOf(s.v.lang, to)
+		a.done = movedToText(to)
 	case name == "inbox":
-		to, a.pastTense = storage.Inbox, "moved to Inbox"
+		to, a.done = storage.Inbox, movedToText(storage.Inbox)
 	case !known:
 		return notice{}, covey.Errorf(covey.Invalid, "unknown action")
 	case a.to != storage.NoUse:
@@ -147,7 +145,7 @@ func (s *selection) apply(form url.Values) (notice, error) {
 			p.uids = nil
 		}
 	}
-	return listHandler{s.v}.moveParts(s.parts, s.conversations(form), a.pastTense)
+	return listHandler{s.v}.moveParts(s.parts, s.conversations(form), a.done)
 }
 
 // conversations returns the number of selected conversations. It returns 0 if the list shows single
@@ -192,14 +190,14 @@ func (s *selection) setFlags(a action) error {
 
 // moveParts moves each folderSelection. The notice offers Undo. It counts conversations if there are
 // fewer of those than messages, so that the number matches the rows that the user selected.
-func (v listHandler) moveParts(parts []folderSelection, conversations int, pastTense string) (notice, error) {
-	return moveWith(parts, conversations, pastTense, func(p folderSelection) (*storage.Result, error) {
+func (v listHandler) moveParts(parts []folderSelection, conversations int, done moveText) (notice, error) {
+	return v.moveWith(parts, conversations, done, func(p folderSelection) (*storage.Result, error) {
 		return p.view.Move(v.r.Context(), p.uids, p.to)
 	})
 }
 
 // moveWith is moveParts with another way to move the messages.
-func moveWith(parts []folderSelection, conversations int, pastTense string, move func(folderSelection) (*storage.Result, error)) (n notice, err error) {
+func (v listHandler) moveWith(parts []folderSelection, conversations int, done moveText, move func(folderSelection) (*storage.Result, error)) (n notice, err error) {
 	moved := 0
 	err = forEachPart(parts, func(p folderSelection) error {
 		box := p.view.Mailbox()
@@ -223,13 +221,11 @@ func moveWith(parts []folderSelection, conversations int, pastTense string, move
 	})
 	switch {
 	case moved == 0: // probably a retry after the first response was lost
-		n.Text = "These messages have already been moved."
+		n.Text = v.lang.T("These messages have already been moved.")
 	case conversations == 0 || conversations >= moved:
-		n.Text = messageCount(moved) + " " + pastTense + "."
-	case conversations == 1:
-		n.Text = "1 conversation " + pastTense + "."
+		n.Text = done(v.lang, moveCount{n: moved})
 	default:
-		n.Text = fmt.Sprintf("%d conversations %s.", conversations, pastTense)
+		n.Text = done(v.lang, moveCount{n: conversations, conversations: true})
 	}
 	return n, err
 }
@@ -249,7 +245,8 @@ func (s *selection) deletePermanently() (notice, error) {
 		}
 		return err
 	})
-	return notice{Text: messageCount(deleted) + " " + s.v.deletedWord() + "."}, err
+	if s.v.mail.KeepDeleted() > 0 {
+		return notice{Text: s.v.lang.N(deleted, "{n} message deleted.", "{n} messages deleted.")}, err
+	}
+	return notice{Text: s.v.lang.N(deleted, "{n} message permanently deleted.", "{n} messages permanently deleted.")}, err
 }
-
-func messageCount(n int) string { return textclean.Plural(n, "message") }

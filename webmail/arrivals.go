@@ -80,8 +80,8 @@ func (v listHandler) listArrivals() error {
 	}
 	out.Count = len(found)
 	err = view.Summaries(v.r.Context(), found[max(0, len(found)-maxArrivals):], func(_ storage.Located, m *storage.Message) error {
-		r := rowOf(m, &box)
-		out.Messages = append(out.Messages, arrival{decimal(m.Body), cmp.Or(r.Names, "(no name)"), cmp.Or(r.Subject, "(no subject)"), r.URL})
+		r := rowOf(v.lang, m, &box)
+		out.Messages = append(out.Messages, arrival{decimal(m.Body), cmp.Or(r.Names, v.lang.T("(no name)")), cmp.Or(r.Subject, v.lang.T("(no subject)")), r.URL})
 		return nil
 	})
 	if err != nil {

@@ -54,7 +54,7 @@ func (s *folderView) rows(heads []storage.Message, params ...string) ([]row, err
 		return nil, err
 	}
 	headRows := make(map[storage.Located]row, len(heads))
-	err = s.summaries(locations, func(at storage.Located, m *storage.Message) { headRows[at] = rowOf(m, &s.box, params...) })
+	err = s.summaries(locations, func(at storage.Located, m *storage.Message) { headRows[at] = rowOf(s.v.lang, m, &s.box, params...) })
 	if err != nil {
 		return nil, err
 	}
@@ -68,8 +68,8 @@ func (s *folderView) rows(heads []storage.Message, params ...string) ([]row, err
 		r.UIDs, r.Unread, r.Flagged = t.UIDs, t.Unread, t.Flagged
 		if list := conversation.Deduplicate(s.list, rowMembers(t), briefs); len(list) > 1 {
 			r.Count, r.More = len(t.Members)-len(rowMembers(t))+len(list), t.Truncated
-			if names := s.participants(list); names != "me" { // if the user is the only author, keep showing the recipients
-				r.Names = names
+			if slices.ContainsFunc(list, s.namesOtherAuthor) { // if the user is the only author, keep showing the recipients
+				r.Names = s.participants(list)
 			}
 			if first := briefs[t.Members[0].Located]; first != nil { // use the first subject, which has no "Re:"
 				r.Subject = first.subject
@@ -107,13 +107,18 @@ func (s *folderView) participants(list []*brief) string {
 	return strings.ReplaceAll(strings.Join(names, ", "), ", …, ", " … ")
 }
 
+// namesOtherAuthor reports whether authorName shows something other than the user for a message.
+func (s *folderView) namesOtherAuthor(b *brief) bool {
+	return s.use(b.Mailbox) == storage.Drafts || !s.isFromUser(b) && s.authorName(b) != ""
+}
+
 // authorName returns the name shown for a message's author in a conversation.
 func (s *folderView) authorName(b *brief) string {
 	switch {
 	case s.use(b.Mailbox) == storage.Drafts:
-		return "Draft"
+		return s.v.lang.T("Draft")
 	case s.isFromUser(b):
-		return "me"
+		return s.v.lang.T("sender::me")
 	case len(b.From) == 0:
 		return ""
 	}

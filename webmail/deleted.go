@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -63,29 +64,21 @@ func (v deletedHandler) showDeleted() error {
 			return err
 		}
 	}
-	return v.show("deleted", "Recover deleted messages", "", page)
+	return v.show("deleted", v.lang.T("Recover deleted messages"), "", page)
 }
 
 func (v deletedHandler) rowOf(e *storage.Retained) (deletedRow, error) {
 	if e.IsFolder() {
-		return deletedRow{row{Names: "Folder", Subject: folderPath(e.Folder), Date: e.Deleted}, fmt.Sprint(folderMark, uint64(e.Mailbox)), true}, nil
+		return deletedRow{row{Names: v.lang.T("Folder"), Subject: labelOf(v.lang, e.Folder), Date: e.Deleted}, fmt.Sprint(folderMark, uint64(e.Mailbox)), true}, nil
 	}
 	m := e.Message
 	var err error
 	if m.Summary, err = v.mail.RetainedSummary(e); err != nil {
 		return deletedRow{}, err
 	}
-	r := rowOf(&m, &storage.Mailbox{Name: e.Folder, Use: e.Use})
-	r.Date, r.Badge = e.Deleted, folderPath(e.Folder)
+	r := rowOf(v.lang, &m, &storage.Mailbox{Name: e.Folder, Use: e.Use})
+	r.Date, r.Badge = e.Deleted, labelOf(v.lang, e.Folder)
 	return deletedRow{row: r, Value: strconv.FormatUint(e.ID, 10)}, nil
-}
-
-// folderPath returns the name to show for a folder that may not be in the sidebar.
-func folderPath(name string) string {
-	if strings.Contains(name, "/") {
-		return name
-	}
-	return labelOf(nil, name)
 }
 
 // recoverDeleted returns the selected items to their folders, or their messages to the Inbox.
@@ -105,12 +98,12 @@ func (v deletedHandler) recoverDeleted() error {
 		undelete = v.mail.UndeleteToInbox
 	}
 	done, err := undelete(v.r.Context(), selected)
-	text := recoveredText(done)
+	text := recoveredText(v.lang, done)
 	switch {
 	case errors.Is(err, covey.OverQuota):
-		text += " Your mailbox is too full for more. Delete some messages and empty the Trash."
+		text += " " + v.lang.T("Your mailbox is too full for more. Delete some messages and empty the Trash.")
 	case errors.Is(err, covey.Limit):
-		text += " The rest could not be recovered: " + covey.BoundOf(err, "you have reached a limit") + "."
+		text += " " + v.lang.T("The rest could not be recovered: {reason}", v.lang.Error(err, "You have reached a limit."))
 	case err != nil && done.RetainedTotal != storage.RetainedTotal{}:
 		return covey.Errorf(covey.Unknown, "recovery was interrupted: %v", err)
 	case err != nil:
@@ -150,42 +143,35 @@ func deletedSelection(values []string, all string) (func(*storage.Retained) bool
 	return func(e *storage.Retained) bool { return entries[e.ID] || folders[e.Mailbox] }, nil
 }
 
-func recoveredText(r mailbox.Recovered) string {
+func recoveredText(lang *i18n.Language, r mailbox.Recovered) string {
 	switch {
 	case r.Messages == 0 && r.Folders == 0 && r.Present > 0:
-		return "Nothing was recovered, because the selected mail is already in your mailbox."
+		return lang.T("Nothing was recovered, because the selected mail is already in your mailbox.")
 	case r.Messages == 0 && r.Folders == 0:
-		return "Nothing was recovered."
+		return lang.T("Nothing was recovered.")
 	case r.Messages == 0 && r.Folders == 1:
-		return "Folder recovered."
+		return lang.T("Folder recovered.")
 	case r.Messages == 0:
-		return fmt.Sprintf("%d folders recovered.", r.Folders)
+		return lang.N(int(r.Folders), "{n} folder recovered.", "{n} folders recovered.")
 	case len(r.Places) == 1:
-		return messageCount(int(r.Messages)) + " recovered to " + labelOf(nil, r.Places[0]) + "."
+		return lang.N(int(r.Messages), "{n} message recovered to {folder}.", "{n} messages recovered to {folder}.", labelOf(lang, r.Places[0]))
 	}
-	return fmt.Sprintf("%s recovered to %d folders.", messageCount(int(r.Messages)), len(r.Places))
-}
-
-// deletedWord returns the words for a deletion from Trash, which depend on whether it can be undone.
-func (v *request) deletedWord() string {
-	if v.mail.KeepDeleted() > 0 {
-		return "deleted"
-	}
-	return "permanently deleted"
+	folders := lang.N(len(r.Places), "recovered to::{n} folder", "{n} folders")
+	return lang.N(int(r.Messages), "{n} message recovered to {folderCount}.", "{n} messages recovered to {folderCount}.", folders)
 }
 
 // periodText returns a phrase such as "7 days", rounded down, or "" for 0.
-func periodText(d time.Duration) string {
+func periodText(lang *i18n.Language, d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
 	case d <= 0:
 		return ""
 	case d >= 2*day:
-		return fmt.Sprintf("%d days", d/day)
+		return lang.N(int(d/day), "for up to::{n} day", "{n} days")
 	case d >= 2*time.Hour:
-		return fmt.Sprintf("%d hours", d/time.Hour)
+		return lang.N(int(d/time.Hour), "for up to::{n} hour", "{n} hours")
 	case d >= 2*time.Minute:
-		return fmt.Sprintf("%d minutes", d/time.Minute)
+		return lang.N(int(d/time.Minute), "for up to::{n} minute", "{n} minutes")
 	}
-	return "a short time"
+	return lang.T("for up to::a short time")
 }

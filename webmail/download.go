@@ -56,7 +56,7 @@ func (v readHandler) serveFrame() error {
 		options.Dark = display.IfUncolored
 	}
 	display.Policy(v.w.Header(), options)
-	_, err = display.Frame(v.w, display.Choose(o.sum, v.displayChoice()), o.src, options)
+	_, err = display.Frame(languageWriter{v.w, v.lang}, display.Choose(o.sum, v.displayChoice()), o.src, options)
 	if err != nil {
 		panic(http.ErrAbortHandler) // part of the response may have been sent
 	}

@@ -65,14 +65,14 @@ func (p *threadRenderer) findUpdate(e *calendar.Event) *eventUpdate {
 	if last == nil {
 		return nil
 	}
-	n := &eventUpdate{Text: "This event has since been updated.", URL: last.url, all: coversEvent(last) > 0}
+	n := &eventUpdate{Text: p.v.lang.T("This event has since been updated."), URL: last.url, all: coversEvent(last) > 0}
 	switch {
 	case n.all && last.Cancelled():
-		n.Text = "This event has since been canceled."
+		n.Text = p.v.lang.T("This event has since been canceled.")
 	case last.Cancelled():
-		n.Text = "One occurrence of this event has since been canceled."
+		n.Text = p.v.lang.T("One occurrence of this event has since been canceled.")
 	case !n.all:
-		n.Text = "One occurrence of this event has since been updated."
+		n.Text = p.v.lang.T("One occurrence of this event has since been updated.")
 	}
 	return n
 }

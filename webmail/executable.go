@@ -48,5 +48,5 @@ func (v readHandler) showExecutableWarning(w *executableWarning) error {
 	if err := v.reserve(pageMemory); err != nil { // a download reserves less than a page
 		return err
 	}
-	return v.show("executable", "Download a program?", v.r.FormValue("folder"), w)
+	return v.show("executable", v.lang.T("Download a program?"), v.r.FormValue("folder"), w)
 }

@@ -1,10 +1,8 @@
 package webmail
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +10,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/mailbox"
@@ -82,14 +81,14 @@ func (v folderHandler) renderFolders(reason string) error {
 		m.CanEmpty = mailbox.UseOf(&f.Mailbox) == storage.Junk || f.Name == trash
 		if m.Open && (m.CanEmpty || strings.HasPrefix(f.Name, trash+"/")) {
 			lost := lossOf(all, f, trash)
-			m.Loss, m.Subfolders = lost.String(), lost.folders
+			m.Loss, m.Subfolders = lost.text(v.lang), lost.folders
 		}
 		if to := v.r.PostForm.Get("to"); m.Open && to != "" {
 			m.To = to
 		}
 		page.Folders = append(page.Folders, m)
 	}
-	return v.show("folders", "Folders", "", page)
+	return v.show("folders", v.lang.T("Folders"), "", page)
 }
 
 // A loss counts the messages and folders that an operation permanently deletes.
@@ -106,18 +105,16 @@ func lossOf(all []mailbox.Folder, f *mailbox.Folder, trash string) loss {
 	return l
 }
 
-// String returns a phrase such as "3 messages and 1 folder", or "" if both counts are zero.
-func (l loss) String() string {
-	switch l.folders {
-	case 0:
-		if l.messages == 0 {
-			return ""
-		}
-		return messageCount(l.messages)
-	case 1:
-		return messageCount(l.messages) + " and 1 folder"
+// text returns a phrase such as "3 messages and 1 folder", or "" if both counts are zero.
+func (l loss) text(lang *i18n.Language) string {
+	if l == (loss{}) {
+		return ""
 	}
-	return fmt.Sprintf("%s and %d folders", messageCount(l.messages), l.folders)
+	messages := lang.N(l.messages, "{n} message", "{n} messages")
+	if l.folders == 0 {
+		return messages
+	}
+	return lang.N(l.folders, "{messageCount} and {n} folder", "{messageCount} and {n} folders", messages)
 }
 
 // pageOfFolders returns one page of list and the URL of the next page, if any. The page starts
@@ -167,9 +164,9 @@ func (v folderHandler) changeFolder() error {
 	}
 	switch covey.KindOf(err) {
 	case covey.Exists:
-		return v.renderFolders("A folder with that name already exists.")
+		return v.renderFolders(v.lang.T("A folder with that name already exists."))
 	case covey.Invalid, covey.Limit, covey.TooBig:
-		return v.renderFolders(covey.BoundOf(err, "That folder name isn't allowed."))
+		return v.renderFolders(v.lang.Error(err, "That folder name isn't allowed."))
 	}
 	return err
 }
@@ -212,9 +209,9 @@ func (c *folderChange) create(parent, name string) (notice, error) {
 	}
 	err = folderHandler{c.v}.createFolder(name)
 	if errors.Is(err, covey.Exists) { // possibly a repeated request
-		return notice{Text: "Folder “" + name + "” already exists."}, nil
+		return notice{Text: c.v.lang.T("Folder “{folder}” already exists.", name)}, nil
 	}
-	return notice{Text: "Folder “" + name + "” created."}, err
+	return notice{Text: c.v.lang.T("Folder “{folder}” created.", name)}, err
 }
 
 // createFolder creates a folder and subscribes to it, because some mail clients show only subscribed folders.
@@ -236,7 +233,7 @@ func (v folderHandler) createDestination(typed string) (name, problem string, er
 	case err == nil, kind == covey.Exists:
 		return name, "", nil
 	case kind == covey.Invalid, kind == covey.Limit:
-		return "", strings.TrimSuffix(covey.BoundOf(err, "That folder name isn't allowed"), ".") + ".", nil
+		return "", v.lang.Error(err, "That folder name isn't allowed."), nil
 	}
 	return "", "", err
 }
@@ -269,7 +266,7 @@ func folderName(typed string) (string, error) {
 // checkNotSpecial returns an error if the folder is a special folder.
 func (c *folderChange) checkNotSpecial() error {
 	if f := c.find(c.name); f != nil && specialIndex(f) < len(specialFolders) {
-		return userError{Status: 403, Text: labelOf(c.v.lang, c.name) + " is a system folder and can't be renamed or deleted."}
+		return userError{Status: 403, Text: c.v.lang.T("{folder} is a system folder and can't be renamed or deleted.", labelOf(c.v.lang, c.name))}
 	}
 	return nil
 }
@@ -283,7 +280,7 @@ func (c *folderChange) rename(to string) (notice, error) {
 	if err != nil {
 		return notice{}, err
 	}
-	n := notice{Text: "Folder “" + c.name + "” renamed to “" + to + "”."}
+	n := notice{Text: c.v.lang.T("Folder “{folder}” renamed to “{name}”.", c.name, to)}
 	if alreadyDone := c.find(c.name) == nil && c.find(to) != nil || to == c.name; !alreadyDone {
 		if err := c.renameTo(to); err != nil {
 			return n, err
@@ -294,7 +291,7 @@ func (c *folderChange) rename(to string) (notice, error) {
 	}
 	if err := c.v.user().RenameFilterFolder(c.v.r.Context(), c.name, to); err != nil { // the rename itself succeeded
 		c.v.s.log.Warn("cannot update filters after renaming a folder", "account", c.v.account.Address.String(), "err", err)
-		n.Text += " Your filters couldn't be updated and still use the old name."
+		n.Text += " " + c.v.lang.T("Your filters couldn't be updated and still use the old name.")
 	}
 	return n, nil
 }
@@ -322,7 +319,7 @@ func (c *folderChange) delete() (notice, error) {
 	if err := c.checkNotSpecial(); err != nil {
 		return notice{}, err
 	}
-	deleted := notice{Text: "Folder “" + c.name + "” deleted."}
+	deleted := notice{Text: c.v.lang.T("Folder “{folder}” deleted.", c.name)}
 	f, trash := c.find(c.name), mailbox.NameFor(c.all, storage.Trash)
 	if f == nil {
 		return deleted, nil
@@ -333,7 +330,11 @@ func (c *folderChange) delete() (notice, error) {
 		return deleted, c.deleteTree(c.v.r.Context(), tree)
 	}
 	if strings.HasPrefix(c.name, trash+"/") {
-		deleted.Text = "Folder “" + c.name + "” " + c.v.deletedWord() + ", along with " + lossOf(c.all, f, trash).String() + "."
+		lost := lossOf(c.all, f, trash).text(c.v.lang)
+		deleted.Text = c.v.lang.T("Folder “{folder}” permanently deleted, along with {itemCounts}.", c.name, lost)
+		if c.v.mail.KeepDeleted() > 0 {
+			deleted.Text = c.v.lang.T("Folder “{folder}” deleted, along with {itemCounts}.", c.name, lost)
+		}
 		return deleted, c.deleteTree(c.v.r.Context(), tree)
 	}
 	base, err := folderName(trash + "/" + c.name[strings.LastIndexByte(c.name, '/')+1:])
@@ -344,7 +345,7 @@ func (c *folderChange) delete() (notice, error) {
 	for n := 2; c.find(to) != nil; n++ {
 		to = base + " " + strconv.Itoa(n)
 	}
-	return notice{Text: "Folder “" + c.name + "” moved to Trash.", Renamed: &folderRename{From: to, To: c.name}}, c.renameTo(to)
+	return notice{Text: c.v.lang.T("Folder “{folder}” moved to Trash.", c.name), Renamed: &folderRename{From: to, To: c.name}}, c.renameTo(to)
 }
 
 // deleteTree deletes the given folders, which must list children before their parents.
@@ -386,7 +387,19 @@ func (c *folderChange) empty() (notice, error) {
 	if f.Name == trash {
 		err = c.deleteTree(c.v.r.Context(), c.descendants(trash))
 	}
-	return notice{Text: labelOf(c.v.lang, c.name) + " emptied: " + cmp.Or(lost.String(), "no messages") + " " + c.v.deletedWord() + "."}, err
+	return notice{Text: c.emptiedText(lost)}, err
+}
+
+func (c *folderChange) emptiedText(lost loss) string {
+	lang := c.v.lang
+	label := labelOf(lang, c.name)
+	switch {
+	case lost == loss{}:
+		return lang.T("{folder} emptied: no messages deleted.", label)
+	case c.v.mail.KeepDeleted() > 0:
+		return lang.T("{folder} emptied: {itemCounts} deleted.", label, lost.text(lang))
+	}
+	return lang.T("{folder} emptied: {itemCounts} permanently deleted.", label, lost.text(lang))
 }
 
 // markRead marks as read all messages that were in the folder when the page was rendered.
@@ -399,7 +412,7 @@ func (c *folderChange) markRead() (notice, error) {
 	if len(uids) > 0 {
 		_, err = view.Store(c.v.r.Context(), mailbox.Flags{UIDs: uids, Op: storage.AddFlags, Flags: covey.Flags{System: covey.Seen}})
 	}
-	return notice{Text: "All messages in " + labelOf(c.v.lang, c.name) + " marked as read."}, err
+	return notice{Text: c.v.lang.T("All messages in {folder} marked as read.", labelOf(c.v.lang, c.name))}, err
 }
 
 // open opens the folder and returns the messages that existed when the page was rendered. On

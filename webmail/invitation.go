@@ -2,13 +2,14 @@ package webmail
 
 import (
 	"cmp"
-	"fmt"
 	"html/template"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/webmail/calendar"
 	"github.com/covey-mail/covey/webmail/display"
@@ -54,8 +55,8 @@ func (b *bodyRenderer) addEventCards(f display.File, a attachment) bool {
 	}
 	for i := range file.Events[:min(len(file.Events), maxEventCards-len(b.out.Invitations))] {
 		e := &file.Events[i]
-		c := eventCard(e, a)
-		c.Update, c.Details = b.findUpdate(e), eventDetails(e)
+		c := eventCard(b.v.lang, e, a)
+		c.Update, c.Details = b.findUpdate(e), eventDetails(b.v.lang, e)
 		if invited != nil && invited.event == e && (c.Update == nil || !c.Update.all) {
 			c.RSVP = b.rsvpPrompt(invited)
 		}
@@ -74,7 +75,7 @@ func (b *bodyRenderer) rsvpEvent(file *calendar.File) (*invitee, error) {
 }
 
 // eventDetails returns the event's description as HTML with clickable links.
-func eventDetails(e *calendar.Event) template.HTML {
+func eventDetails(lang *i18n.Language, e *calendar.Event) template.HTML {
 	if e.Details == "" {
 		return ""
 	}
@@ -86,16 +87,16 @@ func eventDetails(e *calendar.Event) template.HTML {
 		details = strings.TrimSpace(display.TextOf(details))
 	}
 	var text strings.Builder
-	if _, err := display.Text(&text, strings.NewReader(details), display.Options{Letters: mailtoPath}); err != nil {
+	if _, err := display.Text(languageWriter{&text, lang}, strings.NewReader(details), display.Options{Letters: mailtoPath}); err != nil {
 		return "" // not expected: the input is in memory
 	}
 	return template.HTML(text.String()) // already escaped by package display
 }
 
-func eventCard(e *calendar.Event, a attachment) invitation {
+func eventCard(lang *i18n.Language, e *calendar.Event, a attachment) invitation {
 	c := invitation{
-		Kind: eventKind(e), Summary: textclean.Line(e.Summary, maxSubject), Where: textclean.Line(e.Location, maxSubject), Organizer: personOf(e.Organizer), File: a,
-		Recurrence: recurrenceText(e),
+		Kind: eventKind(lang, e), Summary: textclean.Line(e.Summary, maxSubject), Where: textclean.Line(e.Location, maxSubject), Organizer: personOf(e.Organizer), File: a,
+		Recurrence: recurrenceText(lang, e),
 	}
 	for _, g := range e.Guests[:min(len(e.Guests), maxGuests)] {
 		if p := personOf(g); p.Name != "" {
@@ -103,7 +104,7 @@ func eventCard(e *calendar.Event, a attachment) invitation {
 		}
 	}
 	if more := len(e.Guests) - maxGuests; more > 0 {
-		c.Guests = append(c.Guests, fmt.Sprintf("%d more", more))
+		c.Guests = append(c.Guests, lang.N(more, "guests::{n} more", "{n} more"))
 	}
 	if e.Method == "REPLY" {
 		c.File.URL = ""
@@ -111,16 +112,15 @@ func eventCard(e *calendar.Event, a attachment) invitation {
 	switch {
 	case e.Start.IsZero():
 	case e.Days:
-		const day = "Monday, 2 January 2006"
-		if c.Day = e.Start.Format(day); e.End.After(e.Start) {
-			c.Day += " – " + e.End.Format(day)
+		if c.Day = lang.Date(e.Start, i18n.LongDate); e.End.After(e.Start) {
+			c.Day += " – " + lang.Date(e.End, i18n.LongDate)
 		}
 	default:
 		if e.End.After(e.Start) {
-			c.Duration = durationText(e.End.Sub(e.Start))
+			c.Duration = durationText(lang, e.End.Sub(e.Start))
 		}
 		if c.Start = e.Start; e.Floating {
-			c.Start, c.Day, c.Zone = time.Time{}, e.Start.Format("Monday, 2 January 2006, 15:04"), textclean.Line(e.Zone, addrlist.MaxName)
+			c.Start, c.Day, c.Zone = time.Time{}, lang.Date(e.Start, i18n.LongDateTime), textclean.Line(e.Zone, addrlist.MaxName)
 		}
 	}
 	return c
@@ -133,49 +133,81 @@ func personOf(p calendar.Person) person {
 }
 
 // eventKind returns the heading of an event card.
-func eventKind(e *calendar.Event) string {
+func eventKind(lang *i18n.Language, e *calendar.Event) string {
 	switch {
 	case e.Cancelled():
-		return "Canceled"
+		return lang.T("calendar::Canceled")
 	case e.Method == "REPLY" && len(e.Guests) == 1:
 		for _, a := range rsvpChoices {
 			if a.status == e.Guests[0].Answer {
-				return personOf(e.Guests[0]).Name + " " + a.phrase
+				return lang.T(a.heading, personOf(e.Guests[0]).Name)
 			}
 		}
 	case e.Method == "REQUEST":
-		return "Invitation"
+		return lang.T("calendar::Invitation")
 	case e.Method == "COUNTER": // RFC 5546 section 3.2.7
-		return "New time proposed"
+		return lang.T("New time proposed")
 	}
-	return "Event"
+	return lang.T("calendar::Event")
 }
 
 // recurrenceText describes an event's recurrence, such as "every 2 weeks, on Monday".
-func recurrenceText(e *calendar.Event) string {
-	unit := map[string]string{"DAILY": "day", "WEEKLY": "week", "MONTHLY": "month", "YEARLY": "year"}[e.Every]
-	text := "every " + unit
-	switch {
-	case unit == "":
-		return ""
-	case e.Intervals > 1:
-		text = fmt.Sprintf("every %d %ss", e.Intervals, unit)
+func recurrenceText(lang *i18n.Language, e *calendar.Event) string {
+	interval := intervalText(lang, e)
+	if interval == "" || len(e.On) == 0 {
+		return interval
 	}
+	days := make([]string, len(e.On))
 	for i, day := range e.On {
-		text += []string{", on ", ", "}[min(i, 1)] + day.String()
+		days[i] = lang.T(recurringDays[day])
 	}
-	return text
+	return lang.T("{everyWeek}, on {weekdays}", interval, strings.Join(days, ", "))
+}
+
+// recurringDays has its own texts, because some languages inflect the day of a recurring event.
+var recurringDays = [...]i18n.Text{
+	time.Sunday:    i18n.Text("every week on::Sunday"),
+	time.Monday:    i18n.Text("every week on::Monday"),
+	time.Tuesday:   i18n.Text("every week on::Tuesday"),
+	time.Wednesday: i18n.Text("every week on::Wednesday"),
+	time.Thursday:  i18n.Text("every week on::Thursday"),
+	time.Friday:    i18n.Text("every week on::Friday"),
+	time.Saturday:  i18n.Text("every week on::Saturday"),
+}
+
+// intervalText returns a phrase such as "every 2 weeks", or "" if the event does not recur. An interval of 1
+// is not a plural form, because some languages have only one.
+func intervalText(lang *i18n.Language, e *calendar.Event) string {
+	var single, several string
+	switch e.Every {
+	case "DAILY":
+		single = lang.T("every day")
+		several = lang.N(e.Intervals, "every {n} day", "every {n} days")
+	case "WEEKLY":
+		single = lang.T("every week")
+		several = lang.N(e.Intervals, "every {n} week", "every {n} weeks")
+	case "MONTHLY":
+		single = lang.T("every month")
+		several = lang.N(e.Intervals, "every {n} month", "every {n} months")
+	case "YEARLY":
+		single = lang.T("every year")
+		several = lang.N(e.Intervals, "every {n} year", "every {n} years")
+	}
+	if e.Intervals > 1 {
+		return several
+	}
+	return single
 }
 
 // durationText formats a duration, such as "1 h 30 min".
-func durationText(d time.Duration) string {
+func durationText(lang *i18n.Language, d time.Duration) string {
 	var parts []string
 	for _, unit := range []struct {
-		name string
+		name i18n.Text
 		size time.Duration
-	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"min", time.Minute}} {
+	}{{i18n.Text("duration::{count} d"), 24 * time.Hour}, {i18n.Text("duration::{count} h"), time.Hour}, {i18n.Text("duration::{count} min"), time.Minute}} {
 		if n := d / unit.size; n > 0 {
-			parts, d = append(parts, fmt.Sprintf("%d %s", n, unit.name)), d%unit.size
+			parts, d = append(parts, lang.T(unit.name, strconv.Itoa(int(n)))), d%unit.size
 		}
 	}
 	return strings.Join(parts, " ")

@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"io"
 	"io/fs"
 	"net/http"
 	"strings"
@@ -21,6 +22,14 @@ func chosenLanguage(r *http.Request, tag string) *i18n.Language {
 	}
 	return browserLanguage(r)
 }
+
+// A languageWriter tells package display the language for the labels that it adds to a message.
+type languageWriter struct {
+	io.Writer
+	lang *i18n.Language
+}
+
+func (w languageWriter) Language() *i18n.Language { return w.lang }
 
 // scriptSource returns all scripts, in which the texts to translate are found.
 var scriptSource = sync.OnceValue(func() string {

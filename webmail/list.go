@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
@@ -170,18 +171,18 @@ var useNames = map[storage.SpecialUse]string{
 }
 
 // rowOf builds the row for a message, even one with a corrupt summary. It adds params to the URL.
-func rowOf(m *storage.Message, box *storage.Mailbox, params ...string) row {
+func rowOf(lang *i18n.Language, m *storage.Message, box *storage.Mailbox, params ...string) row {
 	r := row{
 		UID: m.UID, UIDs: []storage.UIDRange{{First: m.UID, Last: m.UID}}, URL: messageURL(box.Name, m.UID, params...), Date: m.Date,
 		Unread: m.Flags.System&covey.Seen == 0, use: useNames[mailbox.UseOf(box)],
 		Flagged: m.Flags.System&covey.Flagged != 0, Answered: m.Flags.System&covey.Answered != 0,
 	}
 	if box.Name == storage.Inbox && isBackFromSnooze(m) {
-		r.Badge = "Back from snooze"
+		r.Badge = lang.T("Back from snooze")
 	}
 	sum, err := message.DecodeBrief(m.Summary)
 	if err != nil {
-		r.Subject = "(corrupt message)"
+		r.Subject = lang.T("(corrupt message)")
 		return r
 	}
 	r.Subject, r.Preview = subjectAndPreview(sum)

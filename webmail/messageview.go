@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
@@ -100,16 +101,24 @@ const maxInlineNames = 8
 
 // addressFields returns the address fields of a header and a one-line summary of the recipients.
 // Bcc is present in the user's own messages.
-func addressFields(h *message.Envelope) (list []addressField, line string) {
+func addressFields(lang *i18n.Language, h *message.Envelope) (list []addressField, line string) {
 	for _, field := range []struct {
-		label, short string
-		list         []message.Address
-	}{{"From", "", h.From}, {"Sender", "", h.Sender}, {"Reply-To", "", h.ReplyTo}, {"To", "to ", h.To}, {"Cc", "cc ", h.Cc}, {"Bcc", "bcc ", h.Bcc}} {
+		label, short   i18n.Text
+		list           []message.Address
+		defaultsToFrom bool
+	}{
+		{label: i18n.Text("From"), list: h.From},
+		{label: i18n.Text("Sender"), list: h.Sender, defaultsToFrom: true},
+		{label: i18n.Text("Reply-To"), list: h.ReplyTo, defaultsToFrom: true},
+		{label: i18n.Text("To"), short: i18n.Text("to {names}"), list: h.To},
+		{label: i18n.Text("Cc"), short: i18n.Text("cc {names}"), list: h.Cc},
+		{label: i18n.Text("Bcc"), short: i18n.Text("bcc {names}"), list: h.Bcc},
+	} {
 		all := people(field.list)
-		if len(all) == 0 || (field.label == "Reply-To" || field.label == "Sender") && slices.Equal(all, people(h.From)) {
+		if len(all) == 0 || field.defaultsToFrom && slices.Equal(all, people(h.From)) {
 			continue
 		}
-		list = append(list, addressField{field.label, all})
+		list = append(list, addressField{lang.T(field.label), all})
 		if field.short == "" {
 			continue
 		}
@@ -117,13 +126,25 @@ func addressFields(h *message.Envelope) (list []addressField, line string) {
 		for _, p := range all[:min(len(all), maxInlineNames)] {
 			names = append(names, p.Name)
 		}
-		line += field.short + strings.Join(names, ", ")
+		text := strings.Join(names, ", ")
 		if more := len(all) - len(names); more > 0 {
-			line += fmt.Sprintf(" and %d more", more)
+			text = lang.N(more, "{names} and {n} more", "{names} and {n} more", text)
 		}
-		line += " · "
+		line += lang.T(field.short, text) + " · "
 	}
 	return list, line
+}
+
+// peopleText lists names with their addresses.
+func peopleText(list []person) string {
+	texts := make([]string, len(list))
+	for i, p := range list {
+		texts[i] = p.Name
+		if p.Address != "" && p.Address != p.Name {
+			texts[i] += " <" + p.Address + ">"
+		}
+	}
+	return strings.Join(texts, ", ")
 }
 
 // An attachment is a downloadable file.
@@ -167,7 +188,7 @@ func (s *folderView) messageViews(list []*brief, requested *brief) ([]messageVie
 			return nil, err
 		default:
 			s.v.s.log.Warn("cannot show a message in a conversation", "account", s.v.account.Address.String(), "err", err)
-			out[i].Text = "This message can't be displayed right now."
+			out[i].Text = template.HTML(template.HTMLEscapeString(s.v.lang.T("This message can't be displayed right now.")))
 		}
 	}
 	out[focus].Focus, out[last].Last = true, true
@@ -280,7 +301,7 @@ func (p *threadRenderer) fill(out *messageView, msg *brief, required bool) error
 			out.Colleague, out.Reply = colleagueOf(header, prefix), h.InReplyTo != ""
 		}
 	}
-	out.Fields, out.Recipients = addressFields(h)
+	out.Fields, out.Recipients = addressFields(p.v.lang, h)
 	out.Origin, out.Encrypted = originOf(h, header, prefix), b.shown.Encrypted
 	if len(prefix) > 0 && !out.Origin.Forged {
 		if out.Origin.Imitates, err = p.impersonation(out.From, inbound.ReadReport(prefix), header); err != nil {
@@ -442,7 +463,7 @@ func (b *bodyRenderer) inline(options display.Options) error {
 	}
 	out := limitedText{limit: b.budget.markup}
 	options.Attachments = b.imageURL
-	report, err := display.Inline(&out, b.shown, b.src, options)
+	report, err := display.Inline(languageWriter{&out, b.v.lang}, b.shown, b.src, options)
 	if errors.Is(err, errOverBudget) {
 		return err
 	}

@@ -48,7 +48,7 @@ func (s *folderView) sourceList(before covey.UID) (*listPage, error) {
 	if text == "" {
 		return s.listPage(before, 0)
 	}
-	list := &listPage{Label: "Search", Here: href("/search", "q", text, "after", after), Search: &searchPage{Text: text}}
+	list := &listPage{Label: s.v.lang.T("title::Search"), Here: href("/search", "q", text, "after", after), Search: &searchPage{Text: text}}
 	return list, searchHandler{s.v}.fillSearch(list, after)
 }
 

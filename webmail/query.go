@@ -2,7 +2,6 @@ package webmail
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
@@ -24,6 +24,7 @@ const (
 
 // A query is a parsed search.
 type query struct {
+	lang       *i18n.Language // of folder labels
 	match      *search.Query
 	folders    []folderTerm
 	highlights highlights
@@ -39,7 +40,7 @@ type folderTerm struct {
 // missingFolder returns the first folder name in the query that does not exist, or "" if all exist.
 func (q *query) missingFolder(all []mailbox.Folder) string {
 	for _, t := range q.folders {
-		if t.name != "" && !slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Exists && hasName(&f.Mailbox, t.name) }) {
+		if t.name != "" && !slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Exists && hasName(q.lang, &f.Mailbox, t.name) }) {
 			return t.name
 		}
 	}
@@ -48,16 +49,18 @@ func (q *query) missingFolder(all []mailbox.Folder) string {
 
 // asksFor reports whether the query explicitly includes a folder, by name or with in:anywhere.
 func (q *query) asksFor(box *storage.Mailbox) bool {
-	return slices.ContainsFunc(q.folders, func(t folderTerm) bool { return !t.negated && (t.name == "" || hasName(box, t.name)) })
+	return slices.ContainsFunc(q.folders, func(t folderTerm) bool { return !t.negated && (t.name == "" || hasName(q.lang, box, t.name)) })
 }
 
-// hasName reports whether name is the folder's name or display label, ignoring case.
-func hasName(box *storage.Mailbox, name string) bool {
-	return strings.EqualFold(box.Name, name) || strings.EqualFold(labelOf(nil, box.Name), name)
+// hasName reports whether name is the folder's name or display label, ignoring case. The English label
+// works in every language, like the operators.
+func hasName(lang *i18n.Language, box *storage.Mailbox, name string) bool {
+	return strings.EqualFold(box.Name, name) || strings.EqualFold(labelOf(nil, box.Name), name) || strings.EqualFold(labelOf(lang, box.Name), name)
 }
 
 // A parser parses the text of the search box. Its methods return a nil query for an empty term.
 type parser struct {
+	lang       *i18n.Language
 	rest       string // unparsed input
 	now        time.Time
 	isOwn      func(covey.Address) bool
@@ -72,16 +75,16 @@ type parser struct {
 // phrase, and a leading hyphen negates a term. See parser.operator for name:value terms; anything
 // else is searched as text. Dates use now.Location(), and isOwn reports which addresses match "me".
 // Syntax errors are returned as userError.
-func parseQuery(s string, now time.Time, isOwn func(covey.Address) bool) (*query, error) {
+func parseQuery(lang *i18n.Language, s string, now time.Time, isOwn func(covey.Address) bool) (*query, error) {
 	if len(s) > maxQuery {
-		return nil, userError{Status: http.StatusRequestEntityTooLarge, Text: fmt.Sprintf("Your search is too long. The limit is %d characters.", maxQuery)}
+		return nil, userError{Status: http.StatusRequestEntityTooLarge, Text: lang.N(maxQuery, "Your search is too long. The limit is {n} character.", "Your search is too long. The limit is {n} characters.")}
 	}
-	p := parser{rest: s, now: now, isOwn: isOwn}
+	p := parser{lang: lang, rest: s, now: now, isOwn: isOwn}
 	match, err := p.group("", "")
 	if match == nil || err != nil {
 		return nil, err
 	}
-	return &query{match: match, folders: p.folders, highlights: p.highlights}, nil
+	return &query{lang: lang, match: match, folders: p.folders, highlights: p.highlights}, nil
 }
 
 // group parses terms up to the closing bracket given in end, or until the input runs out. Text
@@ -152,7 +155,7 @@ func (p *parser) positiveTerm(end, field string) (*search.Query, error) {
 		return p.group(closing, cmp.Or(name, field))
 	}
 	if p.terms++; p.terms > maxTerms {
-		return nil, userError{Status: http.StatusBadRequest, Text: fmt.Sprintf("Your search has too many terms. The limit is %d.", maxTerms)}
+		return nil, userError{Status: http.StatusBadRequest, Text: p.lang.T("Your search has too many terms. The limit is {limit}.", strconv.Itoa(maxTerms))}
 	}
 	var value string
 	if after, quoted := strings.CutPrefix(p.rest, `"`); quoted {
@@ -188,25 +191,25 @@ func (p *parser) operator(name, value string) (*search.Query, error) {
 			value = ""
 		}
 		p.folders = append(p.folders, folderTerm{value, p.negations > 0})
-		return search.InMailbox(func(box *storage.Mailbox) bool { return value == "" || hasName(box, value) }), nil
+		return search.InMailbox(func(box *storage.Mailbox) bool { return value == "" || hasName(p.lang, box, value) }), nil
 	case "older", "newer":
 		return p.operator(map[string]string{"older": "before", "newer": "after"}[name], value)
 	case "before", "after":
 		day, ok := parseDay(value, p.now.Location())
 		if !ok {
-			return nil, badValue(name, value, "Use a date like 2024-12-31.")
+			return nil, p.badValue(name, value, p.lang.T("Use a date like 2024-12-31."))
 		}
 		return search.Metadata(func(m *storage.Message) bool { return m.Date.Before(day) == (name == "before") }), nil
 	case "older_than", "newer_than":
 		cutoff, ok := parseAge(value, p.now)
 		if !ok {
-			return nil, badValue(name, value, "Use an age like 2d (days), 3m (months) or 1y (years).")
+			return nil, p.badValue(name, value, p.lang.T("Use an age like 2d (days), 3m (months) or 1y (years)."))
 		}
 		return search.Metadata(func(m *storage.Message) bool { return m.Date.Before(cutoff) == (name == "older_than") }), nil
 	case "larger", "smaller":
 		n, ok := parseSize(value)
 		if !ok {
-			return nil, badValue(name, value, "Use a size like 10M or 500K.")
+			return nil, p.badValue(name, value, p.lang.T("Use a size like 10M or 500K."))
 		}
 		return search.Metadata(func(m *storage.Message) bool { return m.Size != n && (m.Size > n) == (name == "larger") }), nil
 	}
@@ -221,7 +224,7 @@ func (p *parser) operator(name, value string) (*search.Query, error) {
 		return search.Summary(func(s *message.Summary) bool { return hasFiles(s.Root, 0) }), nil
 	}
 	if value != "" && slices.Contains(unsupportedOperators, name) {
-		return nil, badValue(name, value, "This Gmail operator is not supported. To search for it as text, put it in quotes.")
+		return nil, p.badValue(name, value, p.lang.T("This Gmail operator is not supported. To search for it as text, put it in quotes."))
 	}
 	return p.textTerm(name, value)
 }
@@ -280,8 +283,9 @@ func (p *parser) hasOwnAddress(header *message.Envelope, field string) bool {
 }
 
 // badValue returns the error for an invalid operator value.
-func badValue(name, value, hint string) error {
-	return userError{Status: http.StatusBadRequest, Text: fmt.Sprintf("“%s:%s” is not a valid search term. %s", name, textclean.Line(value, maxQuery), hint)}
+func (p *parser) badValue(name, value, hint string) error {
+	problem := p.lang.T("“{term}” is not a valid search term.", name+":"+textclean.Line(value, maxQuery))
+	return userError{Status: http.StatusBadRequest, Text: problem + " " + hint}
 }
 
 // parseDay parses a date in ISO or Gmail format.

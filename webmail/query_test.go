@@ -33,7 +33,7 @@ var samples = []struct {
 }
 
 func parseAtNoon(text string) (*query, error) {
-	return parseQuery(text, noon, func(a covey.Address) bool { return a.Local == "me" })
+	return parseQuery(nil, text, noon, func(a covey.Address) bool { return a.Local == "me" })
 }
 
 // sampleSearch stores the samples and returns a function that lists those matching a query.

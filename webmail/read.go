@@ -2,7 +2,6 @@ package webmail
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/conversation"
@@ -44,12 +44,12 @@ type messagePage struct {
 // showMessage shows a message with the rest of its conversation, and marks all of it as read.
 func (v readHandler) showMessage() error {
 	if len(v.r.URL.RawQuery) > maxPageQuery {
-		return userError{Status: http.StatusRequestURITooLong, Text: "This link is too long."}
+		return userError{Status: http.StatusRequestURITooLong, Text: v.lang.T("This link is too long.")}
 	}
 	o, err := v.openRequestedRaw()
 	if errors.Is(err, covey.NotFound) && v.r.FormValue("in") == "" { // typically the Back button after archiving
 		if here := v.r.FormValue("folder"); v.folderExists(here) {
-			v.flash(notice{Text: "That message is no longer in " + labelOf(v.lang, here) + "."})
+			v.flash(notice{Text: v.lang.T("That message is no longer in {folder}.", labelOf(v.lang, here))})
 			v.redirect(href("/", "folder", here))
 			return nil
 		}
@@ -252,14 +252,14 @@ func (v readHandler) trustSender() error {
 	if len(from) == 0 {
 		return covey.Errorf(covey.Invalid, "the message has no sender")
 	}
-	change, text := v.user().Distrust, "Images from %s will be shown only when you ask."
+	change, text := v.user().Distrust, i18n.Text("Images from {sender} will be shown only when you ask.")
 	if v.r.PostForm.Get("do") == "always" {
-		change, text = v.user().Trust, "Images from %s will always be shown."
+		change, text = v.user().Trust, i18n.Text("Images from {sender} will always be shown.")
 	}
 	if err := change(v.r.Context(), from[0].Address); err != nil {
 		return err
 	}
-	v.flash(notice{Text: fmt.Sprintf(text, from[0].Address)})
+	v.flash(notice{Text: v.lang.T(text, from[0].Address)})
 	v.redirect(webui.LocalPath(v.r.PostForm.Get("next")))
 	return nil
 }

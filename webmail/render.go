@@ -2,6 +2,7 @@ package webmail
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"embed"
 	"encoding/json"
@@ -140,7 +141,7 @@ func (rd *renderer) variant(zone *time.Location, lang *i18n.Language) *renderer 
 	shared := sync.OnceValues(func() (*template.Template, error) {
 		base := webui.Templates(rd.assets).Funcs(lang.Funcs()).Funcs(template.FuncMap{
 			"when": rd.shortTime, "date": rd.longTime, "newID": submission.NewID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-			"selection": selectionText, "part": folderUIDsText, "textColors": textColors, "editorScripts": editorScripts,
+			"selection": selectionText, "part": folderUIDsText, "people": peopleText, "textColors": textColors, "editorScripts": editorScripts,
 			"scriptTexts": sync.OnceValue(func() string { return lang.ForScripts(scriptSource()) }),
 		})
 		return rd.extend(base, "pages/base.html", "pages/fresh.html", "pages/confirm.html")
@@ -251,8 +252,25 @@ func (rd *renderer) compress(b *bytes.Buffer) *bytes.Buffer {
 	return out
 }
 
+// statusTitles has the headings of error pages.
+var statusTitles = map[int]i18n.Text{
+	http.StatusBadRequest:            i18n.Text("Bad Request"),
+	http.StatusUnauthorized:          i18n.Text("Unauthorized"),
+	http.StatusForbidden:             i18n.Text("Forbidden"),
+	http.StatusNotFound:              i18n.Text("Not Found"),
+	http.StatusConflict:              i18n.Text("Conflict"),
+	http.StatusRequestEntityTooLarge: i18n.Text("Request Entity Too Large"),
+	http.StatusRequestURITooLong:     i18n.Text("Request URI Too Long"),
+	http.StatusUnprocessableEntity:   i18n.Text("Unprocessable Entity"),
+	http.StatusTooManyRequests:       i18n.Text("Too Many Requests"),
+	http.StatusInternalServerError:   i18n.Text("Internal Server Error"),
+	http.StatusServiceUnavailable:    i18n.Text("Service Unavailable"),
+	http.StatusInsufficientStorage:   i18n.Text("Insufficient Storage"),
+}
+
 func (rd *renderer) renderError(w http.ResponseWriter, r *http.Request, p userError) {
-	rd.render(w, r, p.Status, pageData{name: "error", Title: http.StatusText(p.Status), User: p.User, Can: p.can, Page: p})
+	title := cmp.Or(statusTitles[p.Status], i18n.Text("Error"))
+	rd.render(w, r, p.Status, pageData{name: "error", Title: rd.lang.T(title), User: p.User, Can: p.can, Page: p})
 }
 
 // shortTime formats t for a message list: the time of day for today, and otherwise the date.
@@ -270,17 +288,6 @@ func (rd *renderer) shortTime(t time.Time) string {
 // longTime formats t with the weekday, date and time.
 func (rd *renderer) longTime(t time.Time) string {
 	return rd.lang.Date(t.In(rd.zone), i18n.LongDateTime)
-}
-
-// formatSize formats a number of bytes in decimal units.
-func formatSize(n int64) string {
-	switch {
-	case n < 1000:
-		return fmt.Sprintf("%d B", n)
-	case n < 1000_000:
-		return fmt.Sprintf("%d KB", (n+500)/1000)
-	}
-	return fmt.Sprintf("%.1f MB", float64(n)/1e6)
 }
 
 // userCookie tells the page's JavaScript which account is logged in.
@@ -312,7 +319,7 @@ func (v *request) render(status int, current string, p pageData) error {
 	}
 	p.Can = v.session.Can()
 	p.Later = len(v.scheduler().scheduledMessages())
-	p.KeepDeleted = periodText(v.mail.KeepDeleted())
+	p.KeepDeleted = periodText(v.lang, v.mail.KeepDeleted())
 	p.Zone, p.Language, p.Pane = prefs.Zone, prefs.Language, prefs.Pane
 	if p.Quota, err = v.quota(); err != nil {
 		return err

@@ -54,7 +54,8 @@ func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *htt
 	}
 	release, ok := limiter.Acquire(r.Context(), claim.AccountID())
 	if !ok {
-		s.rendererFor(nil, browserLanguage(r)).renderError(w, r, userError{Status: http.StatusTooManyRequests, Text: "Too many requests at the same time. Wait a moment and try again."})
+		lang := browserLanguage(r)
+		s.rendererFor(nil, lang).renderError(w, r, userError{Status: http.StatusTooManyRequests, Text: lang.T("Too many requests at the same time. Wait a moment and try again.")})
 		return nil
 	}
 	defer release()
@@ -78,7 +79,7 @@ func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *htt
 	route := method + " " + r.URL.Path
 	handle, ok := routes[route]
 	if !ok {
-		v.showError(http.StatusNotFound, "Page not found.")
+		v.showError(http.StatusNotFound, v.lang.T("Page not found."))
 		return nil
 	}
 	if (securityHandler{v}).divertToEnrollment(route) {
@@ -115,37 +116,37 @@ func (v *request) fail(err error) {
 		return
 	}
 	if errors.Is(err, account.ErrUpgrading) {
-		v.showError(http.StatusServiceUnavailable, "This feature will be available once the server upgrade is complete. Try again later.")
+		v.showError(http.StatusServiceUnavailable, v.lang.T("This feature will be available once the server upgrade is complete. Try again later."))
 		return
 	}
 	if errors.Is(err, memory.ErrExhausted) {
-		v.showError(http.StatusServiceUnavailable, "The server is busy. Try again in a few seconds.")
+		v.showError(http.StatusServiceUnavailable, v.lang.T("The server is busy. Try again in a few seconds."))
 		return
 	}
-	status, text := http.StatusInternalServerError, "Something went wrong. The error has been logged. Please try again."
+	status, text := http.StatusInternalServerError, v.lang.T("Something went wrong. The error has been logged. Please try again.")
 	switch covey.KindOf(err) {
 	case covey.NotFound:
-		status, text = http.StatusNotFound, "This item no longer exists. It may have been moved or deleted in another mail client."
+		status, text = http.StatusNotFound, v.lang.T("This item no longer exists. It may have been moved or deleted in another mail client.")
 	case covey.Invalid:
-		status, text = http.StatusBadRequest, covey.BoundOf(err, "The request is not valid.")
+		status, text = http.StatusBadRequest, v.lang.Error(err, "The request is not valid.")
 	case covey.Exists:
-		status, text = http.StatusConflict, "That name is already in use."
+		status, text = http.StatusConflict, v.lang.T("That name is already in use.")
 	case covey.Denied:
-		status, text = http.StatusForbidden, "You do not have permission to do that."
+		status, text = http.StatusForbidden, v.lang.T("You do not have permission to do that.")
 	case covey.OverQuota:
-		status, text = http.StatusInsufficientStorage, "Your mailbox is full. Delete some messages and empty the Trash."
+		status, text = http.StatusInsufficientStorage, v.lang.T("Your mailbox is full. Delete some messages and empty the Trash.")
 	case covey.TooBig:
-		status, text = http.StatusRequestEntityTooLarge, covey.BoundOf(err, "The request is too large.")
+		status, text = http.StatusRequestEntityTooLarge, v.lang.Error(err, "The request is too large.")
 	case covey.Limit:
-		status, text = http.StatusTooManyRequests, covey.BoundOf(err, "You have reached a limit.")
+		status, text = http.StatusTooManyRequests, v.lang.Error(err, "You have reached a limit.")
 	case covey.Conflict:
-		status, text = http.StatusConflict, "This item was changed in another tab or mail client. Reload the page and try again."
+		status, text = http.StatusConflict, v.lang.T("This item was changed in another tab or mail client. Reload the page and try again.")
 	case covey.Unavailable, covey.InUse:
-		status, text = http.StatusServiceUnavailable, "Your mailbox is temporarily unavailable, so nothing was changed. Please try again."
+		status, text = http.StatusServiceUnavailable, v.lang.T("Your mailbox is temporarily unavailable, so nothing was changed. Please try again.")
 	case covey.Unknown:
-		status, text = http.StatusServiceUnavailable, "The server could not confirm whether this action succeeded. It is safe to try again."
+		status, text = http.StatusServiceUnavailable, v.lang.T("The server could not confirm whether this action succeeded. It is safe to try again.")
 	case covey.DiskFull:
-		status, text = http.StatusInsufficientStorage, "The server is out of disk space. You can still read and delete mail."
+		status, text = http.StatusInsufficientStorage, v.lang.T("The server is out of disk space. You can still read and delete mail.")
 	}
 	if status == http.StatusInternalServerError || covey.KindOf(err) == covey.Corrupt {
 		v.s.log.Error("request failed", "account", v.account.Address.String(), "path", v.r.URL.Path, "err", err)
@@ -218,7 +219,8 @@ func limitSize(n int64) string {
 	case n < 1<<20 && n%(1<<10) == 0:
 		return fmt.Sprintf("%d KB", n>>10)
 	}
-	return formatSize(n)
+	var english *i18n.Language // like the covey.Bound that the result goes into
+	return english.Size(n)
 }
 
 // parseForm parses a form that has no file uploads.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
@@ -13,7 +14,7 @@ import (
 // A rowButton is an action that a list offers on each row.
 type rowButton struct {
 	Do    string // the action's name in the form
-	Label string
+	Label i18n.Text
 	Icon  string
 	Moves bool // the row leaves the list
 }
@@ -24,29 +25,29 @@ func (r row) Buttons(keepDeleted string) []rowButton {
 	switch r.use {
 	case "drafts":
 	case "junk":
-		list = append(list, rowButton{"inbox", "Not spam", "inbox", true})
+		list = append(list, rowButton{"inbox", i18n.Text("Not spam"), "inbox", true})
 	case "trash", "archive":
-		list = append(list, rowButton{"inbox", "Move to Inbox", "inbox", true})
+		list = append(list, rowButton{"inbox", i18n.Text("Move to Inbox"), "inbox", true})
 	default:
-		list = append(list, rowButton{"archive", "Archive", "archive", true})
+		list = append(list, rowButton{"archive", i18n.Text("Archive"), "archive", true})
 	}
 	switch {
 	case r.use != "trash":
-		list = append(list, rowButton{"trash", "Delete", "trash", true})
+		list = append(list, rowButton{"trash", i18n.Text("Delete"), "trash", true})
 	case keepDeleted != "":
-		list = append(list, rowButton{"delete", "Delete", "trash", true})
+		list = append(list, rowButton{"delete", i18n.Text("Delete"), "trash", true})
 	default:
-		list = append(list, rowButton{"delete", "Delete forever", "trash", true})
+		list = append(list, rowButton{"delete", i18n.Text("Delete forever"), "trash", true})
 	}
 	if r.Unread {
-		list = append(list, rowButton{"read", "Mark as read", "read", false})
+		list = append(list, rowButton{"read", i18n.Text("Mark as read"), "read", false})
 	} else {
-		list = append(list, rowButton{"unread", "Mark as unread", "unread", false})
+		list = append(list, rowButton{"unread", i18n.Text("Mark as unread"), "unread", false})
 	}
 	if r.Flagged {
-		return append(list, rowButton{"unflag", "Remove star", "star", false})
+		return append(list, rowButton{"unflag", i18n.Text("Remove star"), "star", false})
 	}
-	return append(list, rowButton{"flag", "Star", "star", false})
+	return append(list, rowButton{"flag", i18n.Text("Star"), "star", false})
 }
 
 // maxButtonSubject is the number of characters of the subject in a button's accessible name.
@@ -54,9 +55,6 @@ const maxButtonSubject = 60
 
 // ShortSubject returns the part of the subject that tells the row's buttons from those of other rows.
 func (r row) ShortSubject() string {
-	if r.Subject == "" {
-		return "(no subject)"
-	}
 	return textclean.LineChars(r.Subject, maxButtonSubject)
 }
 
@@ -96,9 +94,9 @@ type undoMark struct {
 // markRow marks a row's messages as read or unread. Undo restores only the messages that changed,
 // because a conversation may have been partly read.
 func (s *selection) markRow(a action, next string) (notice, error) {
-	n := notice{Text: "Marked as read.", Marked: &undoMark{Do: "unread", Next: next}}
+	n := notice{Text: s.v.lang.T("Marked as read."), Marked: &undoMark{Do: "unread", Next: next}}
 	if a.set == 0 {
-		n.Text, n.Marked.Do = "Marked as unread.", "read"
+		n.Text, n.Marked.Do = s.v.lang.T("Marked as unread."), "read"
 	}
 	for _, p := range s.parts {
 		var changed []storage.UIDRange

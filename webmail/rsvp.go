@@ -12,6 +12,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/mailbox"
@@ -29,18 +30,29 @@ func (v *request) invitations() rsvpHandler { return rsvpHandler{v} }
 // An rsvpChoice is a possible response to an invitation. The user's response is stored as a keyword
 // on the invitation, where other mail clients can see it.
 type rsvpChoice struct {
-	Name, Label string // value and label of the button
+	Name  string // value of the button
+	Label i18n.Text
 
-	phrase  string // as in "Ann will attend"
 	status  string // RFC 5545 section 3.2.12
-	subject string // subject prefix of the response message
 	keyword string
+
+	subject, body i18n.Text // of the response message
+	heading       i18n.Text // of the card that shows a guest's response
 }
 
 var rsvpChoices = []rsvpChoice{
-	{"yes", "Yes", "will attend", "ACCEPTED", "Accepted: ", "$Accepted"},
-	{"maybe", "Maybe", "might attend", "TENTATIVE", "Tentative: ", "$Tentative"},
-	{"no", "No", "will not attend", "DECLINED", "Declined: ", "$Declined"},
+	{
+		Name: "yes", Label: i18n.Text("Yes"), status: "ACCEPTED", keyword: "$Accepted",
+		subject: i18n.Text("Accepted: {event}"), body: i18n.Text("I will attend."), heading: i18n.Text("{guest} will attend"),
+	},
+	{
+		Name: "maybe", Label: i18n.Text("Maybe"), status: "TENTATIVE", keyword: "$Tentative",
+		subject: i18n.Text("Tentative: {event}"), body: i18n.Text("I might attend."), heading: i18n.Text("{guest} might attend"),
+	},
+	{
+		Name: "no", Label: i18n.Text("No"), status: "DECLINED", keyword: "$Declined",
+		subject: i18n.Text("Declined: {event}"), body: i18n.Text("I will not attend."), heading: i18n.Text("{guest} will not attend"),
+	},
 }
 
 // An rsvpPrompt holds the response buttons on an event card.
@@ -58,7 +70,7 @@ func (b *bodyRenderer) rsvpPrompt(in *invitee) *rsvpPrompt {
 	}
 	for _, a := range rsvpChoices {
 		if b.msg.Flags.Has(a.keyword) {
-			q.Response = a.Label
+			q.Response = b.v.lang.T(a.Label)
 		} else {
 			q.Choices = append(q.Choices, a)
 		}
@@ -181,7 +193,7 @@ func (v rsvpHandler) sendRSVP(o *openMessage, in *invitee, a *rsvpChoice) string
 		}
 		v.markInvitation(o, a)
 	}
-	return "Your response was sent."
+	return v.lang.T("Your response was sent.")
 }
 
 // rsvpMessage returns the message for a response. Its draft ID stays the same until the
@@ -189,9 +201,10 @@ func (v rsvpHandler) sendRSVP(o *openMessage, in *invitee, a *rsvpChoice) string
 func (v rsvpHandler) rsvpMessage(o *openMessage, in *invitee, a *rsvpChoice) *submission.Draft {
 	id := sha256.Sum256(fmt.Appendf(nil, "%d %d %d %d %s %s", v.account.ID, o.view.Mailbox().ID, o.msg.UID, o.msg.ModSeq, a.status, in.event.UID))
 	invitation := o.sum.Header.MessageID
+	event := cmp.Or(textclean.Line(in.event.Summary, submission.MaxSubject), v.lang.T("event without a title::your invitation"))
 	d := &submission.Draft{Fields: submission.Fields{
 		ID: hex.EncodeToString(id[:16]), From: v.user().Identity(in.from), To: addrlist.Format(textclean.Line(in.event.Organizer.Name, addrlist.MaxName), in.organizer.String()),
-		Subject: a.subject + cmp.Or(textclean.Line(in.event.Summary, submission.MaxSubject), "your invitation"), Text: "I " + a.phrase + ".",
+		Subject: v.lang.T(a.subject, event), Text: v.lang.T(a.body),
 		InReplyTo: invitation, References: invitation,
 	}}
 	d.Sanitize()
@@ -205,14 +218,14 @@ func (v rsvpHandler) rsvpMessage(o *openMessage, in *invitee, a *rsvpChoice) *su
 func (v rsvpHandler) rsvpFailure(err error) string {
 	var unsent *submission.UnsentError
 	if !errors.As(err, &unsent) {
-		return "Your response was not sent. " + v.drafts().saveError(err).Text
+		return v.lang.T("Your response was not sent.") + " " + v.drafts().saveError(err).Text
 	}
 	if !covey.KindOf(unsent.Err).Temporary() { // after a temporary failure, the retry reuses the draft
 		if err := v.submission().DeleteDraft(v.r.Context(), unsent.UID); err != nil {
 			v.s.log.Debug("cannot delete draft of invitation response", "err", err)
 		}
 	}
-	return "Your response was not sent: " + sendHandler(v).sendErrorText(unsent.Err)
+	return v.lang.T("Your response was not sent: {reason}", sendHandler(v).sendErrorText(unsent.Err))
 }
 
 // markInvitation replaces the response keyword on the invitation. Errors are only logged, because

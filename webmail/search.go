@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/conversation"
@@ -44,30 +45,29 @@ type searchPage struct {
 }
 
 // Count describes the number of results.
-func (p *searchPage) Count() string {
-	text := textclean.Plural(p.Found, "result")
+func (p *searchPage) Count(lang *i18n.Language) string {
 	switch {
 	case p.More:
-		return "At least " + text
+		return lang.N(p.Found, "At least {n} result", "At least {n} results")
 	case p.First > 0:
-		return fmt.Sprintf("%d–%d of %s", p.First, p.Last, text)
+		return lang.N(p.Found, "{first}–{last} of {n} result", "{first}–{last} of {n} results", strconv.Itoa(p.First), strconv.Itoa(p.Last))
 	}
-	return text
+	return lang.N(p.Found, "{n} result", "{n} results")
 }
 
 // showSearch shows the matching messages or conversations of all folders, newest first. An invalid query is explained
 // on the page.
 func (v searchHandler) showSearch() error {
 	text, after := strings.TrimSpace(v.r.FormValue("q")), v.r.FormValue("after")
-	page := listPage{Label: "Search", Here: href("/search", "q", text, "after", after), Search: &searchPage{Text: text}}
-	data := pageData{name: "list", Title: "Search"}
+	page := listPage{Label: v.lang.T("title::Search"), Here: href("/search", "q", text, "after", after), Search: &searchPage{Text: text}}
+	data := pageData{name: "list", Title: page.Label}
 	status, userErr := http.StatusOK, userError{}
 	if err := v.fillSearch(&page, after); errors.As(err, &userErr) {
 		status, page.Search.Error = userErr.Status, userErr.Text
 	} else if err != nil {
 		return err
 	} else if text != "" {
-		data.Title += ": " + text
+		data.Title = v.lang.T("Search: {query}", text)
 	}
 	data.Page = page
 	return v.render(status, "", data)
@@ -82,7 +82,7 @@ func (v searchHandler) parse(text string) (*query, error) {
 		}
 		return own
 	})
-	q, err := parseQuery(text, v.s.cfg.Now().In(v.renderer().zone), func(a covey.Address) bool { return own()[a.Key()] })
+	q, err := parseQuery(v.lang, text, v.s.cfg.Now().In(v.renderer().zone), func(a covey.Address) bool { return own()[a.Key()] })
 	if q != nil {
 		q.grouped = v.preferences().Conversations
 	}
@@ -97,7 +97,7 @@ func (v searchHandler) start(q *query, scope map[covey.MailboxID][]storage.UIDRa
 		return nil, err
 	}
 	if name := q.missingFolder(all); name != "" {
-		return nil, userError{Status: http.StatusNotFound, Text: "There is no folder named “" + textclean.Line(name, maxQuery) + "”."}
+		return nil, userError{Status: http.StatusNotFound, Text: v.lang.T("There is no folder named “{folder}”.", textclean.Line(name, maxQuery))}
 	}
 	var names []string
 	inTrash := mailbox.NameFor(all, storage.Trash) + "/"
@@ -117,7 +117,7 @@ func (v searchHandler) start(q *query, scope map[covey.MailboxID][]storage.UIDRa
 	}
 	s.Close()
 	if errors.Is(err, search.ErrTooMany) {
-		err = userError{Status: http.StatusTooManyRequests, Text: "Too many messages to search. Limit your search to a folder, for example in:Sent."}
+		err = userError{Status: http.StatusTooManyRequests, Text: v.lang.T("Too many messages to search. Limit your search to a folder, for example in:Sent.")}
 	}
 	return nil, err
 }

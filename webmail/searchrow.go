@@ -88,7 +88,7 @@ func (b *resultRows) row(c search.Candidate, params ...string) (row, bool, error
 // highlight marks the search terms in the row for the matching message m.
 func (b *resultRows) highlight(r *row, view *mailbox.View, m *storage.Message) {
 	box := view.Mailbox()
-	match, names := rowOf(m, &box), b.terms.from
+	match, names := rowOf(b.v.lang, m, &box), b.terms.from
 	if use := mailbox.LikelyUse(&box); r.Names == match.Names && (use == storage.Sent || use == storage.Drafts) {
 		names = b.terms.to
 	}

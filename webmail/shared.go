@@ -169,14 +169,14 @@ func (v sendHandler) showUnsentReadOnly(f *composeForm, err error) bool {
 	if !v.account.ReadOnly() || !errors.As(err, &unsent) {
 		return false
 	}
-	problem := userError{Status: http.StatusBadRequest, Text: "Not sent: " + v.sendErrorText(unsent.Err)}
+	problem := userError{Status: http.StatusBadRequest, Text: v.lang.T("Not sent: {reason}", v.sendErrorText(unsent.Err))}
 	if covey.KindOf(unsent.Err).Temporary() { // the stored copy is what keeps a retry from sending it twice
 		problem.Status = http.StatusServiceUnavailable
 	} else if err := v.submission().DeleteDraft(v.r.Context(), unsent.UID); err != nil {
 		v.s.log.Warn("cannot delete the draft of a rejected message", "account", v.account.Address.String(), "err", err)
 	}
 	if f.Uploads != nil {
-		problem.Text += " You will need to select your attachments again."
+		problem.Text += " " + v.lang.T("You will need to select your attachments again.")
 	}
 	return v.drafts().showUnsaved(f, problem) == nil
 }

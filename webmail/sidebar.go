@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/storage"
@@ -107,26 +108,32 @@ func (v pageData) expandedFolders() []folder {
 	return list
 }
 
-// Place returns the label of the current folder, or "" if there is none.
-func (v pageData) Place() string {
+// MenuLabel names the current folder or page on the button that opens the sidebar.
+func (v pageData) MenuLabel() string {
 	for i := range v.Folders {
 		if v.Folders[i].Here {
 			return v.Folders[i].Label
 		}
 	}
-	return ""
+	switch {
+	case len(v.Settings) > 0:
+		return v.lang.T("Settings")
+	case v.Query != "":
+		return v.lang.T("title::Search")
+	}
+	return v.Title
 }
 
 // List returns the sidebar's folders as HTML list items.
 func (v pageData) List() template.HTML {
 	var b strings.Builder
 	for _, f := range v.VisibleFolders() {
-		f.writeItem(&b)
+		f.writeItem(v.lang, &b)
 	}
 	return template.HTML(b.String())
 }
 
-func (f *folder) writeItem(b *strings.Builder) {
+func (f *folder) writeItem(lang *i18n.Language, b *strings.Builder) {
 	label := string(webui.Icon(f.Icon)) + "<span>" + template.HTMLEscapeString(f.Label) + "</span>"
 	b.WriteString("\n<li class=\"d" + strconv.Itoa(f.Depth) + "\">")
 	if f.NoMail {
@@ -141,11 +148,11 @@ func (f *folder) writeItem(b *strings.Builder) {
 		b.WriteString(">" + label + "</a></li>")
 		return
 	}
-	counted := "unread"
+	counted := lang.T("after a number::unread")
 	if f.Icon == "draft" {
-		counted = "drafts"
+		counted = lang.N(int(f.Count), "after a number::draft", "drafts")
 	}
-	b.WriteString(` class="has">` + label + "<b>" + decimal(f.Count) + `<span class="word"> ` + counted + "</span></b></a></li>")
+	b.WriteString(` class="has">` + label + "<b>" + decimal(f.Count) + `<span class="word"> ` + template.HTMLEscapeString(counted) + "</span></b></a></li>")
 }
 
 // Targets returns the "Move to" destinations as HTML options. The final options lead to chooseFolder.
@@ -158,9 +165,9 @@ func (v pageData) Targets() template.HTML {
 		}
 	}
 	if len(list) < len(v.Folders) {
-		b.WriteString(`<option value="">Other folder…</option>`)
+		b.WriteString(`<option value="">` + template.HTMLEscapeString(v.lang.T("Other folder…")) + `</option>`)
 	}
-	b.WriteString(`<option value="">New folder…</option>`)
+	b.WriteString(`<option value="">` + template.HTMLEscapeString(v.lang.T("New folder…")) + `</option>`)
 	return template.HTML(b.String())
 }
 
@@ -221,5 +228,5 @@ func (v listHandler) chooseFolder(form url.Values, back, problem string) error {
 	list := slices.DeleteFunc(filterFolders(all, page.Find), func(f folder) bool { return f.NoMail || f.Name == form.Get("folder") })
 	page.Folders = list[:min(len(list), maxSidebarFolders)]
 	page.Omitted = len(list) - len(page.Folders)
-	return v.show("move", "Move", "", page)
+	return v.show("move", v.lang.T("Move"), "", page)
 }

@@ -36,18 +36,19 @@ func (v listHandler) snooze(s *selection, form url.Values, next string) error {
 	}
 	until, err := snoozeUntil(form.Get("when"), form.Get("at"), v.s.cfg.Now().In(v.zone(form.Get("zone"))))
 	if err != nil {
-		return v.chooseSnoozeTime(s, form, next, covey.BoundOf(err, "Choose a date and time."))
+		return v.chooseSnoozeTime(s, form, next, v.lang.Error(err, "Choose a date and time."))
 	}
 	for i := range s.parts {
 		if box := s.parts[i].view.Mailbox(); mailbox.UseOf(&box) == storage.Drafts {
 			s.parts[i].uids = nil
 		}
 	}
-	n, err := moveWith(s.parts, s.conversations(form), "snoozed until "+until.Format("Mon 2 Jan, 15:04"), func(p folderSelection) (*storage.Result, error) {
+	done := snoozedText(v.lang.Date(until, "date::{wd} {day} {mon}, {time}"))
+	n, err := v.moveWith(s.parts, s.conversations(form), done, func(p folderSelection) (*storage.Result, error) {
 		return p.view.Snooze(v.r.Context(), p.uids, until)
 	})
 	if errors.Is(err, covey.Limit) {
-		n = notice{Text: "Not snoozed: " + covey.BoundOf(err, "you have reached a limit") + ".", Problem: true}
+		n = notice{Text: v.lang.T("Not snoozed: {reason}", v.lang.Error(err, "You have reached a limit.")), Problem: true}
 	} else if err != nil {
 		return err
 	}
@@ -79,13 +80,13 @@ func (v listHandler) chooseSnoozeTime(s *selection, form url.Values, back, probl
 	if problem != "" {
 		status = http.StatusBadRequest
 	}
-	return v.render(status, "", pageData{name: "snooze", Title: "Snooze", Page: page})
+	return v.render(status, "", pageData{name: "snooze", Title: v.lang.T("Snooze"), Page: page})
 }
 
 // unsnooze returns snoozed messages to the Inbox now or, for Undo, to the folders that they came from.
 func (s *selection) unsnooze(form url.Values) (notice, error) {
 	ctx := mailbox.Automatic(s.v.r.Context())
-	n, err := moveWith(s.parts, s.conversations(form), "unsnoozed", func(p folderSelection) (*storage.Result, error) {
+	n, err := listHandler{s.v}.moveWith(s.parts, s.conversations(form), unsnoozedText, func(p folderSelection) (*storage.Result, error) {
 		if p.to == "" {
 			return p.view.Move(ctx, p.uids, storage.Inbox)
 		}

@@ -50,6 +50,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/message"
 )
 
@@ -91,7 +92,17 @@ type Options struct {
 	Dark    Dark // for Frame: when to use a dark background
 	Measure bool // for Frame: add a script that reports the document's height to the page; see Policy
 
-	textUsed int // bytes of maxBody used by earlier parts of the document
+	lang     *i18n.Language // see languageOf
+	textUsed int            // bytes of maxBody used by earlier parts of the document
+}
+
+// languageOf returns the language for labels in the output. It is English unless the destination has a
+// Language method, which keeps the internal type out of this package's API.
+func languageOf(dst io.Writer) *i18n.Language {
+	if w, ok := dst.(interface{ Language() *i18n.Language }); ok {
+		return w.Language()
+	}
+	return nil
 }
 
 // Dark specifies when HTML is shown in dark mode. A message without any colors gets those of the

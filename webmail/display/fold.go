@@ -8,9 +8,6 @@ import (
 	"golang.org/x/net/html"
 )
 
-// collapsedQuoteLabel is the label of a collapsed quote.
-const collapsedQuoteLabel = "Quoted text"
-
 // quoteTagHints are strings that mail clients put in the HTML tags that introduce quoted text. A
 // message that contains none of them is not scanned for a quote.
 var quoteTagHints = [...]string{

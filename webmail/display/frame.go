@@ -84,9 +84,13 @@ func Frame(dst io.Writer, s *Shown, src message.Source, o Options) (Report, erro
 		}
 	}
 	if b.report.Cut && o.Entire != "" {
-		b.w.WriteString(`<p class="covey-truncated">This message is too long to show in full. <a href="`)
+		b.w.WriteString(`<p class="covey-truncated">`)
+		escape(b.w, b.o.lang.T("This message is too long to show in full."))
+		b.w.WriteString(` <a href="`)
 		escape(b.w, o.Entire)
-		b.w.WriteString(`" target="_blank" rel="noopener noreferrer">View entire message</a></p>`)
+		b.w.WriteString(`" target="_blank" rel="noopener noreferrer">`)
+		escape(b.w, b.o.lang.T("View entire message"))
+		b.w.WriteString(`</a></p>`)
 	}
 	if o.Dark != Light && (o.Dark != IfUncolored || b.report.FollowsTheme()) {
 		style := darkStyle
@@ -136,6 +140,7 @@ type body struct {
 }
 
 func newBody(dst io.Writer, s *Shown, src message.Source, o Options) *body {
+	o.lang = languageOf(dst)
 	return &body{w: bufio.NewWriterSize(dst, 16<<10), shown: s, src: src, o: o, imageBudget: maxImageBytes, used: make(map[*message.Part]bool), reportOnly: dst == io.Discard}
 }
 

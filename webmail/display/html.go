@@ -85,7 +85,7 @@ func (c *cleaner) run() {
 
 func (c *cleaner) start(t html.TokenType) {
 	if c.from == c.collapseAt {
-		c.w.WriteString(`<details class="covey-quote"><summary>` + collapsedQuoteLabel + `</summary>`)
+		c.w.WriteString(`<details class="covey-quote"><summary>` + html.EscapeString(c.o.lang.T("Quoted text")) + `</summary>`)
 		c.open["details"]++
 	}
 	b, more := c.TagName()

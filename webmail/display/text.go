@@ -3,17 +3,19 @@ package display
 import (
 	"bufio"
 	"fmt"
+	"html"
 	"io"
 	"slices"
 	"strings"
 
-	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/internal/i18n"
 )
 
 // Text converts plain text to HTML that can be embedded in any page, using classes and no inline
 // styles. Long quotes are collapsible at each level, and a quote at the end of the text starts out
 // collapsed.
 func Text(dst io.Writer, src io.Reader, o Options) (Report, error) {
+	o.lang = languageOf(dst)
 	w := bufio.NewWriter(dst)
 	text, cut, err := readText(src, o, nil)
 	if err != nil {
@@ -27,7 +29,7 @@ func Text(dst io.Writer, src io.Reader, o Options) (Report, error) {
 func writeText(w *bufio.Writer, text string, o Options) (more bool) {
 	lines, more := textLines(text, o)
 	joinQuotes(lines)
-	t := textRenderer{w: w, prefix: o.Letters, expand: o.Expand, collapseAt: lastQuote(lines)}
+	t := textRenderer{w: w, lang: o.lang, prefix: o.Letters, expand: o.Expand, collapseAt: lastQuote(lines)}
 	t.write(lines)
 	return more
 }
@@ -35,6 +37,7 @@ func writeText(w *bufio.Writer, text string, o Options) (more bool) {
 // A textRenderer writes lines of plain text as HTML.
 type textRenderer struct {
 	w          *bufio.Writer
+	lang       *i18n.Language
 	prefix     string   // see Options.Letters
 	expand     bool     // see Options.Expand
 	collapseAt int      // index of the first line of the quote to collapse, or -1
@@ -117,9 +120,9 @@ func (t *textRenderer) quote(i, depth int, lines []textLine) {
 		case t.expand:
 			end = "</blockquote>"
 		case level == 1 && i == t.collapseAt:
-			fmt.Fprintf(t.w, `<details class="covey-quote"><summary>%s</summary>`, countLines(n))
+			fmt.Fprintf(t.w, `<details class="covey-quote"><summary>%s</summary>`, t.quoteLabel(n))
 		case n >= longQuote:
-			fmt.Fprintf(t.w, `<details class="covey-quote" open=""><summary>%s</summary>`, countLines(n))
+			fmt.Fprintf(t.w, `<details class="covey-quote" open=""><summary>%s</summary>`, t.quoteLabel(n))
 		default:
 			end = "</blockquote>"
 		}
@@ -128,4 +131,6 @@ func (t *textRenderer) quote(i, depth int, lines []textLine) {
 	}
 }
 
-func countLines(n int) string { return collapsedQuoteLabel + ", " + textclean.Plural(n, "line") }
+func (t *textRenderer) quoteLabel(lines int) string {
+	return html.EscapeString(t.lang.N(lines, "Quoted text, {n} line", "Quoted text, {n} lines"))
+}

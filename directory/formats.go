@@ -30,7 +30,7 @@ const (
 	version16 = 16 // standbys
 	version17 = 17 // invitations and lists
 	version18 = 18 // exceptions to lists of everyone
-	version19 = 19 // routes, and accounts on the old server
+	version19 = 19 // routes, accounts on the old server, and the languages of domains
 
 	newestVersion = byte(len(versionFeatures) - 1)
 )
@@ -134,6 +134,7 @@ const (
 	typeLoadRoutes          = 142
 	typeResealRoutes        = 143
 	typeSetOnOldServer      = 144
+	typeSetLanguage         = 145
 )
 
 // A commandFormat is the first two bytes of an encoded command.
@@ -232,6 +233,7 @@ var decoders = map[commandFormat]decoder{
 	{version19, typeLoadRoutes}:          decoderOf(readLoadRoutes),
 	{version19, typeResealRoutes}:        decoderOf(readResealRoutes),
 	{version19, typeSetOnOldServer}:      decoderOf(readSetOnOldServer),
+	{version19, typeSetLanguage}:         decoderOf(readSetLanguage),
 }
 
 // Encode returns the form in which c is replicated and logged.

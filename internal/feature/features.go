@@ -108,4 +108,6 @@ var (
 
 	Routes   = Feature{level: LevelRoutes, name: "routes"}
 	HostMail = Feature{level: LevelRoutes, name: "host mail"}
+
+	DomainLanguage = Feature{level: LevelRoutes, name: "the language of a domain"}
 )

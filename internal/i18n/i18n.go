@@ -16,6 +16,8 @@ import (
 	"sync"
 
 	"golang.org/x/text/language"
+
+	"github.com/covey-mail/covey"
 )
 
 // A Text is a key of the catalogs. It is never made from a user's input.
@@ -60,6 +62,18 @@ func Find(tag string) (*Language, bool) {
 		}
 	}
 	return nil, false
+}
+
+// Parse is like Find for an administrator's input. Its error lists the valid tags.
+func Parse(tag string) (*Language, error) {
+	if l, ok := Find(strings.ToLower(tag)); ok {
+		return l, nil
+	}
+	var tags []string
+	for _, l := range languages {
+		tags = append(tags, l.Tag())
+	}
+	return nil, covey.Errorf(covey.Invalid, "unknown language %.40q: use one of %s", tag, strings.Join(tags, ", "))
 }
 
 // Match returns the most preferred language in an Accept-Language header, or else English.

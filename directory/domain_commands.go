@@ -77,7 +77,7 @@ func (c RemoveDomain) apply(s *State) (any, error) {
 	if _, err := (RequireTwoFactor{Domain: c.Name}).apply(s); err != nil {
 		return nil, err
 	}
-	if err := s.dropLanguage(c.Name); err != nil {
+	if err := dropLanguage(s, c.Name); err != nil {
 		return nil, err
 	}
 	s.viewMu.Lock()

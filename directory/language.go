@@ -17,9 +17,15 @@ const (
 	maxLanguageTag = 35 // bytes; RFC 5646 section 4.4.1
 )
 
-// DomainLanguage returns the BCP 47 tag of a domain's default language, or "" for English.
-func (s *Service) DomainLanguage(domain string) string {
-	return languageIn(s.Text(languagesText), domain)
+// DomainLanguages holds the default languages of domains.
+type DomainLanguages struct{ s *Service }
+
+// Languages returns the default languages of the directory's domains.
+func (s *Service) Languages() DomainLanguages { return DomainLanguages{s} }
+
+// Of returns the BCP 47 tag of a domain's language, or "" for English.
+func (l DomainLanguages) Of(domain string) string {
+	return languageIn(l.s.Text(languagesText), domain)
 }
 
 func languageIn(list, domain string) string {
@@ -30,8 +36,8 @@ func languageIn(list, domain string) string {
 
 func languageItem(domain, tag string) string { return "<" + domain + " " + tag + ">" }
 
-// SetDomainLanguage sets the language of the notices to a domain's users who have not chosen one.
-func (s *Service) SetDomainLanguage(ctx context.Context, domain, tag string) error {
+// Set sets the language of the notices to a domain's users who have not chosen one.
+func (l DomainLanguages) Set(ctx context.Context, domain, tag string) error {
 	name, err := covey.ParseDomain(domain)
 	if err != nil {
 		return err
@@ -40,14 +46,14 @@ func (s *Service) SetDomainLanguage(ctx context.Context, domain, tag string) err
 	if err != nil {
 		return err
 	}
-	if err := feature.DomainLanguage.Require(s.Level()); err != nil {
+	if err := feature.DomainLanguage.Require(l.s.Level()); err != nil {
 		return err
 	}
-	c := setLanguage{Domain: s.state.canonicalDomain(name)}
+	c := setLanguage{Domain: l.s.state.canonicalDomain(name)}
 	if lang != nil {
 		c.Tag = lang.Tag()
 	}
-	return s.submit(ctx, c)
+	return l.s.submit(ctx, c)
 }
 
 // setLanguage sets a domain's language, or with an empty tag removes it. Replicas do not check the tag,
@@ -86,7 +92,7 @@ func (c setLanguage) apply(s *State) (any, error) {
 }
 
 // dropLanguage forgets the language of a domain that is being removed.
-func (s *State) dropLanguage(domain string) error {
+func dropLanguage(s *State, domain string) error {
 	if !feature.DomainLanguage.On(s.meta.level) { // older replicas would keep a language that came from a backup
 		return nil
 	}

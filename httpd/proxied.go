@@ -2,8 +2,8 @@ package httpd
 
 import (
 	"context"
-	"fmt"
 	"net/http"
+	"strconv"
 
 	"github.com/covey-mail/covey/internal/serve"
 )
@@ -47,7 +47,9 @@ func (p *proxiedLimit) admit(w http.ResponseWriter, r *http.Request) (_ *http.Re
 	}
 	if r.Context().Err() == nil {
 		p.limitLog.Exceeded(p.s.log, "[limits] per_address", int64(conn.PerAddr()), "listener", Service, "remote", remote)
-		http.Error(w, fmt.Sprintf("Too many requests from your address (limit: %d at a time)", conn.PerAddr()), http.StatusServiceUnavailable)
+		lang := browserLanguage(r)
+		text := lang.T("Too many requests from your address (limit: {limit} at a time)", strconv.Itoa(conn.PerAddr()))
+		http.Error(w, text, http.StatusServiceUnavailable)
 	}
 	return nil, nil
 }

@@ -108,7 +108,7 @@ func (s *Server) failNoSession(w http.ResponseWriter, r *http.Request, c Client)
 func (s *Server) serveLocal(w http.ResponseWriter, r *http.Request, c Client, a directory.Account) error {
 	handle := s.routeOf(r).Leader
 	if handle == nil { // the nodes run different versions
-		http.NotFound(w, r)
+		notFound(w, r)
 		return nil
 	}
 	t, _ := tokenOf(r) // cannot fail: the caller has already parsed the cookie

@@ -70,7 +70,7 @@ func (s *Server) enterMailbox(w http.ResponseWriter, r *http.Request) *http.Requ
 	inner := r.WithContext(context.WithValue(r.Context(), sharedKey{}, mailbox))
 	inner.URL = &url.URL{Path: rest, RawQuery: r.URL.RawQuery}
 	if !ok || !s.routeOf(inner).Shared {
-		http.NotFound(w, r)
+		notFound(w, r)
 		return nil
 	}
 	return inner

@@ -6,11 +6,14 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/delivery/filter"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound/auth"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/service/clamd"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
@@ -189,6 +192,9 @@ func (n *Node) newReplier() {
 	n.replier = filter.NewReplier(filter.ReplierConfig{
 		Local: e.shards.Local, Mailboxes: e.mailboxes, Directory: e.directory, Send: n.delivery.Answer, Hostname: n.cfg.Node.Hostname, Logger: n.cfg.Logger,
 		Sender: e.directory.ActiveSender, NotifyRejection: n.delivery.NotifyRejection, Left: e.directory.LeavingReplyApplies,
+		Language: func(ctx context.Context, a directory.Account) *i18n.Language {
+			return account.NoticeLanguage(ctx, e.directory, e.mailboxes, a)
+		},
 	})
 	n.metrics.MustRegister(n.replier.Collectors()...)
 }

@@ -1,14 +1,17 @@
 package submission
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/account"
+	"github.com/covey-mail/covey/internal/automail"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -123,30 +126,29 @@ func (s *Service) WithdrawUnauthorized(ctx context.Context, m *storage.Letter) (
 	if _, err := session.Cancel(ctx, m.Number, p.ID); err != nil {
 		return false, err
 	}
-	text := fmt.Sprintf(withdrawnNotice, owner.Address.Domain, owner.Address, s.cfg.Now().Format(time.RFC1123Z), session.messageID(NewID()), by, p.To, p.Subject)
-	if _, err := session.mail.Append(ctx, storage.Inbox, mailbox.AppendMessage{}, strings.NewReader(strings.ReplaceAll(text, "\n", "\r\n"))); err != nil {
+	lang := account.NoticeLanguage(ctx, s.cfg.Directory, s.cfg.Mailboxes, owner)
+	notice := automail.Message{
+		Language: lang,
+		FromName: automail.System,
+		From:     "postmaster@" + owner.Address.Domain,
+		To:       owner.Address,
+		Date:     s.cfg.Now(),
+		ID:       session.messageID(NewID()),
+		Subject:  lang.T("A scheduled message was not sent"),
+		Body:     lang.T(withdrawnNotice, by, fmt.Sprintf("%.200s", p.To), fmt.Sprintf("%.200s", p.Subject)),
+	}
+	if _, err := session.mail.Append(ctx, storage.Inbox, mailbox.AppendMessage{}, bytes.NewReader(notice.Bytes())); err != nil {
 		s.cfg.Logger.Warn("cannot report that a scheduled message was returned to Drafts", "account", owner.Address.String(), "err", err)
 	}
 	return true, nil
 }
 
-const withdrawnNotice = `From: Mail Delivery System <postmaster@%s>
-To: <%s>
-Date: %s
-Message-ID: %s
-Subject: A scheduled message was not sent
-Auto-Submitted: auto-generated
-MIME-Version: 1.0
-Content-Type: text/plain; charset=utf-8
-Content-Transfer-Encoding: 8bit
+const withdrawnNotice = i18n.Text(`{delegate} scheduled this message, but may no longer send from its address:
 
-%s scheduled this message, but may no longer send from its address:
+To: {recipients}
+Subject: {subject}
 
-To: %.200s
-Subject: %.200s
-
-The message is in Drafts, where you can send or discard it.
-`
+The message is in Drafts, where you can send or discard it.`)
 
 // EditedElsewhere reports whether another tab has stored a version of d that d's tab has not seen.
 func (s *Session) EditedElsewhere(ctx context.Context, d *Draft) bool {

@@ -6,11 +6,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/compose"
+	"github.com/covey-mail/covey/internal/automail"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/storage"
@@ -42,34 +42,31 @@ func explain(err error) string {
 	return textclean.Excerpt(err.Error(), maxExplanation)
 }
 
-const noticeText = `Your Sieve script %q failed:
+const noticeText = i18n.Text(`Your Sieve script "{script}" failed:
 
-    %s
+    {reason}
 
 The message was delivered as if you had no script. It was not lost.
 
-    From: <%s>
-    Subject: %s
+    From: {sender}
+    Subject: {subject}
 
 Other messages may be affected too. You get this notice at most once a day,
-unless you change the script.
-`
+unless you change the script.`)
 
 // compose returns the text of a notice.
-func (n *notice) compose(to covey.Address, messageID string, date time.Time) []byte {
-	var b bytes.Buffer
-	w := compose.NewWriter(&b)
-	w.Field("From", "Mail Delivery System <MAILER-DAEMON@"+asciiDomain(to).Domain+">")
-	w.Field("To", "<"+to.String()+">")
-	w.Field("Date", date.Format(time.RFC1123Z))
-	w.Field("Subject", compose.EncodeText(`Your Sieve script "`+textclean.Excerpt(n.script, rules.MaxText)+`" failed`))
-	w.Field("Message-ID", "<"+messageID+">")
-	w.Field("Auto-Submitted", "auto-generated")
-	w.Field("MIME-Version", "1.0")
-	text := fmt.Sprintf(noticeText, n.script, n.cause, n.sender, n.subject)
-	w.QuotedPrintable("text/plain; charset=utf-8", strings.ReplaceAll(text, "\n", "\r\n"))
-	_ = w.Flush() // writing to memory cannot fail
-	return b.Bytes()
+func (n *notice) compose(lang *i18n.Language, to covey.Address, messageID string, date time.Time) []byte {
+	script := textclean.Excerpt(n.script, rules.MaxText)
+	return automail.Message{
+		Language: lang,
+		FromName: automail.System,
+		From:     "MAILER-DAEMON@" + asciiDomain(to).Domain,
+		To:       to,
+		Date:     date,
+		ID:       "<" + messageID + ">",
+		Subject:  lang.T(`Your Sieve script "{script}" failed`, script),
+		Body:     lang.T(noticeText, script, lang.Reason(n.cause), "<"+n.sender+">", n.subject),
+	}.Bytes()
 }
 
 // notify stores a pending notice in the account's Inbox. Neither the script nor the account's
@@ -88,7 +85,11 @@ func (p *Replier) notify(ctx context.Context, id covey.ShardID, pending storage.
 	hash := pendingHash("script notice", id, pending)
 	up := p.cfg.Mailboxes.NewUpload([]covey.ShardID{id}, nil)
 	defer up.Close()
-	text := n.compose(account.Address, hex.EncodeToString(hash[16:])+"@"+p.cfg.Hostname, p.cfg.Now())
+	var lang *i18n.Language
+	if p.cfg.Language != nil {
+		lang = p.cfg.Language(ctx, account)
+	}
+	text := n.compose(lang, account.Address, hex.EncodeToString(hash[16:])+"@"+p.cfg.Hostname, p.cfg.Now())
 	if err := up.ReadFrom(ctx, bytes.NewReader(text)); err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/charset"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/outbound/mx"
@@ -62,6 +63,9 @@ type ReplierConfig struct {
 	NotifyRejection func(ctx context.Context, r delivery.Rejection, text []byte, hash [16]byte) error
 
 	Left func(covey.AccountID) bool // as in SorterConfig
+
+	// Language returns the language of notices to an account. If it is nil, they are in English.
+	Language func(context.Context, directory.Account) *i18n.Language
 }
 
 // A Replier sends the pending vacation replies and notices of the shards that this node leads.

@@ -362,7 +362,7 @@ func FuzzPending(f *testing.F) {
 			}
 		}
 		if n, err := decodeNotice(b); err == nil {
-			n.compose(carol, "1@x", time.Time{})
+			n.compose(nil, carol, "1@x", time.Time{})
 		}
 	})
 }

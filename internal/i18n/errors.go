@@ -44,15 +44,26 @@ func (l *Language) Error(err error, fallback Text) string {
 	if english == "" {
 		return l.T(fallback)
 	}
+	return cmp.Or(l.recognize(english), english)
+}
+
+// Reason translates a reason that was stored in English, if it has an entry as an error. Any other text,
+// such as one that an administrator wrote, is returned unchanged.
+func (l *Language) Reason(stored string) string {
+	return cmp.Or(l.recognize(sentenceOf(covey.Bound(stored))), stored)
+}
+
+// recognize returns the translation of a finished sentence, or "".
+func (l *Language) recognize(english string) string {
 	if l == nil {
-		return english
+		return ""
 	}
 	for _, e := range l.catalog().errors {
 		if match := e.pattern.FindStringSubmatch(english); match != nil {
 			return l.T(e.text, match[1:]...)
 		}
 	}
-	return english
+	return ""
 }
 
 func sentenceOf(err error) string {

@@ -19,11 +19,44 @@ import (
 // errorSources has prefixes of the files whose errors can reach a user's page. Each comes with the functions
 // that take a message there, besides Bound and Boundf.
 var errorSources = map[string][]string{
-	"submission/":          {"userError"},
-	"internal/addrlist/":   nil,
-	"delivery/expand.go":   nil,
-	"delivery/outgoing.go": nil,
-	"webmail/":             nil,
+	"account/":                             nil,
+	"delivery/expand.go":                   nil,
+	"delivery/outgoing.go":                 nil,
+	"directory/alias_senders.go":           nil,
+	"directory/expand.go":                  nil,
+	"directory/forwarding.go":              {"forwardError"},
+	"directory/password/policy.go":         {"reject"},
+	"directory/resolve.go":                 nil,
+	"directory/share":                      nil,
+	"internal/addrlist/":                   nil,
+	"junk/":                                nil,
+	"mailbox/":                             nil,
+	"node/control/auditstate.go":           nil,
+	"node/control/ownshares.go":            nil,
+	"node/internal/sendlimit/sendlimit.go": nil,
+	"node/internal/users/shares.go":        nil,
+	"rules/":                               nil,
+	"sievestore/":                          {"userError"},
+	"storage/flags.go":                     nil,
+	"storage/journal.go":                   nil,
+	"storage/machine.go":                   nil,
+	"storage/mailboxes.go":                 nil,
+	"storage/names.go":                     nil,
+	"storage/outbound_queue.go":            nil,
+	"storage/queue.go":                     nil,
+	"storage/scheduled.go":                 nil,
+	"storage/undelete.go":                  nil,
+	"submission/":                          {"userError"},
+	"transfer/lock.go":                     nil,
+	"webmail/":                             nil,
+}
+
+// skippedErrors has prefixes of the formats in errorSources that get no entry.
+var skippedErrors = []string{
+	// An argument is English; see assembled.go.
+	"%v", "%s is too long: the limit",
+	// Only operators and mail clients see these.
+	"%s too long, at most", "%s is a public mail provider", "too many changes; try again later, and", "too many recipients in one command",
 }
 
 // An extraction collects the texts in the repository.
@@ -144,8 +177,14 @@ func (x *extraction) readCall(call *ast.CallExpr, errorFuncs []string) {
 		x.add(message{one: args[1]})
 	case slices.Contains(errorFuncs, name):
 		if i := slices.IndexFunc(args, func(t Text) bool { return t != "" }); i >= 0 {
-			x.add(message{one: errorText(string(args[i]))})
+			x.addError(string(args[i]))
 		}
+	}
+}
+
+func (x *extraction) addError(format string) {
+	if !slices.ContainsFunc(skippedErrors, func(prefix string) bool { return strings.HasPrefix(format, prefix) }) {
+		x.add(message{one: errorText(format)})
 	}
 }
 

@@ -205,6 +205,7 @@ func (s *Server) addAccountServices(cfg Config) {
 	s.hostMail = hostmail.New(hostmail.Config{Directory: cfg.Directory, Pickup: cfg.Pickup, Users: s.users, Peers: s.peers})
 	s.invite = invite.New(invite.Config{
 		Directory: cfg.Directory,
+		Mailboxes: cfg.Mailboxes,
 		Delivery:  cfg.Delivery,
 		Logger:    s.log,
 		Own:       func() autoconfig.Settings { return cfg.Endpoint().Settings },

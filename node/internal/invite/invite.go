@@ -18,6 +18,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/logon"
+	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
 )
@@ -32,6 +33,7 @@ const (
 type Config struct {
 	Directory *directory.Service
 	Delivery  *delivery.Service
+	Mailboxes *mailbox.Service
 	Own       func() autoconfig.Settings                  // the host name and ports of this node
 	All       func(context.Context) []autoconfig.Settings // those of all nodes
 	Logger    *slog.Logger

@@ -1,18 +1,17 @@
 package invite
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/automail"
 	"github.com/covey-mail/covey/internal/charset"
-	"github.com/covey-mail/covey/internal/compose"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/outbound/mx"
 )
@@ -39,18 +38,17 @@ func (s *Service) recipient(a directory.Account, text string, at site) (covey.Ad
 }
 
 // mailText has nothing that the administrator wrote, so that invitations are of no use for spam.
-const mailText = `Your administrator has invited you to choose the password of
-the email account %s.
+const mailText = i18n.Text(`Your administrator has invited you to choose the password of
+the email account {address}.
 
 Open this link to choose it:
 
-%s
+{link}
 
-The link works once, and expires on %s.
+The link works once, and expires on {date}.
 Do not share it, because anyone who has it can set the password.
 
-If you did not expect this message, you can ignore it.
-`
+If you did not expect this message, you can ignore it.`)
 
 // mail queues the link as an automatic message of the account. Its envelope sender is null, because a
 // bounce would put the link in a mailbox.
@@ -62,21 +60,19 @@ func (s *Service) mail(ctx context.Context, a directory.Account, to covey.Addres
 	if ascii, err := mx.ASCII(to.Domain); err == nil {
 		to.Domain = ascii
 	}
-	var b bytes.Buffer
-	w := compose.NewWriter(&b)
-	w.Field("From", "Mail administrator <postmaster@"+domain+">")
-	w.Field("To", "<"+to.String()+">")
-	w.Field("Subject", compose.EncodeText("Choose your password for "+i.Address))
-	w.Field("Date", time.Now().Format(time.RFC1123Z))
-	w.Field("Message-ID", "<"+rand.Text()+"@"+domain+">")
-	w.Field("Auto-Submitted", "auto-generated")
-	w.Field("MIME-Version", "1.0")
-	text := fmt.Sprintf(mailText, i.Address, i.URL, i.Expires.Format("2 January 2006 at 15:04 MST"))
-	w.Text("text/plain", strings.ReplaceAll(text, "\n", "\r\n"))
-	if err := w.Flush(); err != nil {
-		return err
+	lang := account.NoticeLanguage(ctx, s.dir, s.cfg.Mailboxes, a)
+	expires := lang.Date(i.Expires, "date::{day} {month} {year} at {time}") + i.Expires.Format(" MST")
+	notice := automail.Message{
+		Language: lang,
+		FromName: automail.Administrator,
+		From:     "postmaster@" + domain,
+		To:       to,
+		Date:     time.Now(),
+		ID:       "<" + rand.Text() + "@" + domain + ">",
+		Subject:  lang.T("Choose your password for {address}", i.Address),
+		Body:     lang.T(mailText, i.Address, i.URL, expires),
 	}
-	message := delivery.Answer{Account: a, To: to, Text: b.Bytes(), UTF8: !charset.IsASCII(to.String())}
+	message := delivery.Answer{Account: a, To: to, Text: notice.Bytes(), UTF8: !charset.IsASCII(to.String())}
 	rand.Read(message.Hash[:])
 	return s.cfg.Delivery.Answer(ctx, message)
 }

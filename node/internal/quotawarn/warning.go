@@ -6,24 +6,26 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/automail"
 	"github.com/covey-mail/covey/internal/bytesize"
-	"github.com/covey-mail/covey/internal/compose"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/outbound/mx"
 	"github.com/covey-mail/covey/storage"
 )
 
-const warningText = `Your mailbox uses %s of its quota of %s.
+const warningText = i18n.Text(`Your mailbox uses {used} of its quota of {quota}.
 
 A full mailbox cannot receive mail or save drafts.
 
 To free up space, delete messages that you no longer need, and then empty
-Trash and Junk. You can also ask your administrator for a larger quota.
-`
+Trash and Junk. You can also ask your administrator for a larger quota.`)
 
 // A warning is a message to a user.
 type warning struct {
@@ -32,24 +34,30 @@ type warning struct {
 	state state // once it has been stored
 }
 
-func (w warning) compose(date time.Time) []byte {
+func (w warning) compose(lang *i18n.Language, date time.Time) []byte {
 	to := w.to.Address
 	if domain, err := mx.ASCII(to.Domain); err == nil {
 		to.Domain = domain
 	}
-	var b bytes.Buffer
-	out := compose.NewWriter(&b)
-	out.Field("From", "Mail Delivery System <MAILER-DAEMON@"+to.Domain+">")
-	out.Field("To", "<"+to.String()+">")
-	out.Field("Date", date.Format(time.RFC1123Z))
-	out.Field("Subject", fmt.Sprintf("Quota warning: your mailbox is at least %d%% full", w.state.Threshold))
-	out.Field("Message-ID", "<"+rand.Text()+"@"+to.Domain+">")
-	out.Field("Auto-Submitted", "auto-generated")
-	out.Field("MIME-Version", "1.0")
-	text := fmt.Sprintf(warningText, bytesize.Format(w.used), bytesize.Format(w.to.Quota))
-	out.QuotedPrintable("text/plain; charset=utf-8", strings.ReplaceAll(text, "\n", "\r\n"))
-	_ = out.Flush() // writing to memory cannot fail
-	return b.Bytes()
+	return automail.Message{
+		Language: lang,
+		FromName: automail.System,
+		From:     "MAILER-DAEMON@" + to.Domain,
+		To:       to,
+		Date:     date,
+		ID:       "<" + rand.Text() + "@" + to.Domain + ">",
+		Subject:  lang.T("Quota warning: your mailbox is at least {percent}% full", strconv.Itoa(w.state.Threshold)),
+		Body:     lang.T(warningText, formatSize(lang, w.used), formatSize(lang, w.to.Quota)),
+	}.Bytes()
+}
+
+// formatSize uses binary units, as quotas do, with the decimal separator of the language.
+func formatSize(lang *i18n.Language, n int64) string {
+	number, unit, _ := strings.Cut(bytesize.Format(n), " ")
+	if whole, tenths, ok := strings.Cut(number, "."); ok {
+		number = lang.T("decimal number::{whole}.{tenths}", whole, tenths)
+	}
+	return number + " " + unit
 }
 
 // hash is the same in every attempt. If a leader fails between storing a warning and recording the new
@@ -62,9 +70,10 @@ func (w warning) hash() [16]byte {
 // store puts a warning in the Inbox, regardless of the quota, filters, forwarding and vacation replies.
 func (s *Service) store(ctx context.Context, w warning) error {
 	now := s.cfg.Now()
+	lang := account.NoticeLanguage(ctx, s.cfg.Directory, s.cfg.Mailboxes, w.to)
 	up := s.cfg.Mailboxes.NewUpload([]covey.ShardID{w.to.Shard}, nil)
 	defer up.Close()
-	if err := up.ReadFrom(ctx, bytes.NewReader(w.compose(now))); err != nil {
+	if err := up.ReadFrom(ctx, bytes.NewReader(w.compose(lang, now))); err != nil {
 		return err
 	}
 	res, err := s.cfg.Mailboxes.Insist(ctx, w.to.Shard, storage.Deliver{

@@ -1,37 +1,41 @@
 package sendlimit
 
 import (
+	"bytes"
 	"context"
 	"fmt"
-	"strings"
-	"time"
 
+	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/automail"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
 
-const noticeText = `From: Mail Delivery System <postmaster@%[1]s>
-To: <%[2]s>
-Date: %[3]s
-Message-ID: <hold.%[4]d.%[5]d@%[1]s>
-Subject: Your outbound mail is on hold
-Auto-Submitted: auto-generated
-MIME-Version: 1.0
-Content-Type: text/plain; charset=utf-8
-Content-Transfer-Encoding: 8bit
-
-Your scheduled mail and your mail to external addresses are being held until
+const noticeText = i18n.Text(`Your scheduled mail and your mail to external addresses are being held until
 your administrator has reviewed them.
 
-Reason: %[6]s
+Reason: {reason}
 
 You do not need to send these messages again. You still receive mail, and can
 write to other users of this server.
 
 Please contact your administrator. If you did not send this mail, someone else
-may be using your account.
-`
+may be using your account.`)
+
+func composeNotice(lang *i18n.Language, a directory.Account, h directory.SendHold) []byte {
+	return automail.Message{
+		Language: lang,
+		FromName: automail.System,
+		From:     "postmaster@" + a.Address.Domain,
+		To:       a.Address,
+		Date:     h.Since,
+		ID:       fmt.Sprintf("<hold.%d.%d@%s>", a.ID, h.Since.UnixNano(), a.Address.Domain),
+		Subject:  lang.T("Your outbound mail is on hold"),
+		Body:     lang.T(noticeText, lang.Reason(h.Reason)),
+	}.Bytes()
+}
 
 // notifyUsers puts a notice in the Inbox of each held account in the shards that this node leads. The
 // notice bypasses filters and forwarding, which an intruder may have set up. A crash between its two
@@ -50,9 +54,10 @@ func (s *Service) notify(ctx context.Context, a directory.Account, h directory.S
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	if !s.notified[a.ID].Equal(h.Since) { // the directory may be unable to record it for a long time
-		text := fmt.Sprintf(noticeText, a.Address.Domain, a.Address, h.Since.Format(time.RFC1123Z), a.ID, h.Since.UnixNano(), h.Reason)
+		lang := account.NoticeLanguage(ctx, s.cfg.Directory, s.cfg.Mailboxes, a)
+		text := composeNotice(lang, a, h)
 		mail := s.cfg.Mailboxes.Account(a.ID, a.Shard, 0) // no quota
-		if _, err := mail.Append(ctx, storage.Inbox, mailbox.AppendMessage{}, strings.NewReader(strings.ReplaceAll(text, "\n", "\r\n"))); err != nil {
+		if _, err := mail.Append(ctx, storage.Inbox, mailbox.AppendMessage{}, bytes.NewReader(text)); err != nil {
 			return err
 		}
 		s.notified[a.ID] = h.Since

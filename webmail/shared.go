@@ -169,7 +169,7 @@ func (v sendHandler) showUnsentReadOnly(f *composeForm, err error) bool {
 	if !v.account.ReadOnly() || !errors.As(err, &unsent) {
 		return false
 	}
-	problem := userError{Status: http.StatusBadRequest, Text: v.lang.T("Not sent: {reason}", v.sendErrorText(unsent.Err))}
+	problem := userError{Status: http.StatusBadRequest, Text: v.notSentText(unsent.Err)}
 	if covey.KindOf(unsent.Err).Temporary() { // the stored copy is what keeps a retry from sending it twice
 		problem.Status = http.StatusServiceUnavailable
 	} else if err := v.submission().DeleteDraft(v.r.Context(), unsent.UID); err != nil {

@@ -3,8 +3,11 @@ package webmail
 import (
 	"html"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/covey-mail/covey/internal/i18n"
 )
 
 // A draft of another program is written on here with its formatting and its pictures. One that is longer than a page can take is
@@ -31,4 +34,28 @@ func TestDraftsOfOthers(t *testing.T) {
 	}
 	s.shows("/message?folder=Drafts&uid=3", "The end")
 	s.shows("/?folder=Drafts", "Long") // where it was
+}
+
+func TestQuoteIsInWritersLanguage(t *testing.T) {
+	s := newSite(t)
+	for _, media := range []string{"plain", "html"} {
+		s.keep("INBOX", "From: Ann <a@x.org>\nSubject: Lunch\nContent-Type: text/"+media+"\n\nAt noon?\n")
+	}
+	for mode, wants := range map[string][]string{
+		"reply":   {"Re: Lunch", i18n.Pseudo.T("{author} wrote:", "Ann")},
+		"forward": {"Fwd: Lunch", i18n.Pseudo.T("Forwarded message"), i18n.Pseudo.T("Subject") + ": Lunch"},
+	} {
+		for _, uid := range []string{"1", "2"} {
+			r := httptest.NewRequestWithContext(t.Context(), "GET", "https://mail.example.org"+href("/write", "answer", mode, "folder", "INBOX", "uid", uid), nil)
+			r.Header.Set("Accept-Language", i18n.Pseudo.Tag())
+			r.AddCookie(s.cookie)
+			w := httptest.NewRecorder()
+			s.http.Handler().ServeHTTP(w, r)
+			for _, want := range wants {
+				if !strings.Contains(w.Body.String(), want) {
+					t.Errorf("%s of message %s lacks %q", mode, uid, want)
+				}
+			}
+		}
+	}
 }

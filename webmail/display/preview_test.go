@@ -5,6 +5,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/message"
 )
 
@@ -17,6 +18,11 @@ var quotedPreviews = []struct{ name, media, body, want string }{
 	{"German", "plain", "Ja.\n\nAm 03.05.27 um 10:00 schrieb Ann Bell:\n> Essen?\n", "Ja."},
 	{"French", "plain", "Oui.\n\nLe 3 mai 2027, Ann a écrit :\n> Déjeuner ?\n", "Oui."},
 	{"Japanese", "plain", "はい。\n\n2027年5月3日(月) 10:00 Ann <a@x.org>:\n> 昼?\n", "はい。"},
+	{"Polish", "plain", "Tak.\n\npon., 3 maj 2027 o 10:00 Ann <a@x.org>\nnapisał(a):\n> Obiad?\n", "Tak."},
+	{"Korean", "plain", "네.\n\n27. 5. 3. 10:00에 Ann 이(가) 쓴 글:\n> 점심?\n", "네."},
+	{"French Outlook", "plain", "Oui.\n\nDe\u00a0: Ann\nEnvoyé\u00a0: lundi\nÀ\u00a0: Bob\n", "Oui."},
+	{"Japanese forward", "plain", "はい。\n\n-------- 転送メッセージ --------\n件名: 昼\n", "はい。"},
+	{"German forward", "plain", "Ja.\n\nAnfang der weitergeleiteten Nachricht:\n\nVon: Ann\n", "Ja."},
 	{"Outlook", "plain", "Yes.\n\n________________________________\nFrom: Ann\nSent: Monday\nTo: Bob\n\nLunch?\n", "Yes."},
 	{"original message", "plain", "Yes.\n-----Original Message-----\nLunch?\n", "Yes."},
 	{"forward", "plain", "See below.\n\n---------- Forwarded message ---------\nFrom: Ann\n", "See below."},
@@ -42,6 +48,27 @@ func TestPreviewStopsAtQuote(t *testing.T) {
 	}
 	if MayQuote(parse(t, "Subject: Lunch\n\nAt noon?\n").sum) {
 		t.Error("a new message without a quote would be read for its preview")
+	}
+}
+
+// If this fails after a catalog has changed, the patterns in preview.go lack one of its words.
+func TestPreviewStopsAtTranslatedQuote(t *testing.T) {
+	for _, lang := range i18n.All() {
+		for _, date := range []string{"", "Date: Mon, 3 May 2027 10:00:00 +0000\n"} {
+			original := parse(t, date+"From: Ann <a@x.org>\n\nLunch?\n")
+			shown := Choose(original.sum, Want{})
+			shown.Language = lang.Tag()
+			for _, how := range []How{Reply, Forward} {
+				quote, _, err := Quote(shown, original.src, how, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				m := parse(t, "Content-Type: text/plain; charset=utf-8\n\nYes.\n\n"+quote)
+				if got, err := Preview(Choose(m.sum, Want{}), m.src); err != nil || got != "Yes." {
+					t.Errorf("%s: got %q, %v", lang.Tag(), got, err)
+				}
+			}
+		}
 	}
 }
 

@@ -45,6 +45,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-creator.golden":   creatorSamples(),
 		"commands-invite.golden":    invitationSamples(),
 		"commands-route.golden":     routeSamples(),
+		"commands-language.golden":  languageSamples(),
 		"commands-control.golden":   {SetAuthenticator{Account: 1, Authenticator: Authenticator{accountControl, "n", []byte("v")}}},
 	} {
 		var got strings.Builder

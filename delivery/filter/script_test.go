@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/sievestore"
@@ -243,6 +244,15 @@ func TestForwardingWithoutCopySkipsScript(t *testing.T) {
 		h.must(h.sorted(cmd))
 	}
 	h.want("<>x@example.com <>x@example.com")
+}
+
+func TestNoticeTranslatesAServerError(t *testing.T) {
+	n := notice{script: "main", cause: explain(new(serverError))}
+	raw := n.compose(i18n.Pseudo, covey.Address{Local: "ann", Domain: "example.org"}, "1@x", time.Time{})
+	text := strings.ReplaceAll(string(raw), "=\r\n", "")
+	if strings.Contains(text, n.cause) || strings.Contains(text, "failed") || !strings.Contains(text, `"main"`) {
+		t.Errorf("the notice has English text, or lacks the script's name:\n%s", text)
+	}
 }
 
 func TestScriptFailure(t *testing.T) {

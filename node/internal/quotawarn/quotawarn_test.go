@@ -232,3 +232,25 @@ func TestWorkAndMemoryAreBounded(t *testing.T) {
 		t.Errorf("%d listed and %d pending, want %d", len(s.near), len(s.pending), maxAccounts)
 	}
 }
+
+func TestChangeOfLanguageRepeatsNoWarning(t *testing.T) {
+	f := newFixture(t, directorytest.New(t))
+	ann := f.add("ann@example.org", 100_000)
+	var proposed string
+	f.shards.Fail(func(_ covey.ShardID, cmd storage.Command) error {
+		if d, ok := cmd.(storage.Deliver); ok {
+			proposed = string(d.Body.Inline)
+		}
+		if _, ok := cmd.(storage.ChangeRecords); ok {
+			return covey.Errorf(covey.Internal, "disk error")
+		}
+		return nil
+	})
+	for _, tag := range []string{"de", "ja"} {
+		f.must(nil, f.cfg.Directory.Languages().Set(t.Context(), "example.org", tag))
+		f.expect(tag, ann, 1)
+		if !strings.Contains(proposed, "Content-Language: "+tag) {
+			t.Errorf("the warning is not in %s:\n%s", tag, proposed)
+		}
+	}
+}

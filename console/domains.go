@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )
@@ -101,6 +102,7 @@ type domainPage struct {
 	Wrong, Unknown     int // counts of required records
 	Keys               []admin.Key
 	Certificates       []admin.Certificate
+	Languages          []*i18n.Language
 }
 
 // A dnsRecord is a record to publish, with the result of checking it.
@@ -112,7 +114,7 @@ type dnsRecord struct {
 }
 
 func (v *request) showDomain() (err error) {
-	var page domainPage
+	page := domainPage{Languages: i18n.All()}
 	if page.Domain, err = v.findDomain(); err != nil {
 		return err
 	}
@@ -205,6 +207,14 @@ func (v *request) requireDomainTwoFactor() error {
 		return v.done(domainURL(name), "Two-factor authentication is now required.")
 	}
 	return v.done(domainURL(name), "Two-factor authentication is now optional.")
+}
+
+func setDomainLanguage(v *request) error {
+	name := v.field("name")
+	if _, err := call(v, ops.DomainLanguage, admin.LanguageRequest{Domain: name, Language: v.field("language")}); err != nil {
+		return err
+	}
+	return v.done(domainURL(name), "The language was saved.")
 }
 
 func (v *request) rotateKey() error {

@@ -75,6 +75,7 @@ func routes() []route {
 		get("/domains/show", admin.DomainDNS, r.showDomain),
 		post("/domains/remove", admin.DomainRemove, r.removeDomain, nil),
 		post("/domains/two-factor", admin.DomainRequire, r.requireDomainTwoFactor, r.showDomain),
+		post("/domains/language", admin.DomainLanguage, setDomainLanguage, r.showDomain),
 		post("/domains/keys/rotate", admin.KeyRotate, r.rotateKey, r.showDomain),
 		post("/domains/keys/remove", admin.KeyRemove, r.removeKey, r.showDomain),
 

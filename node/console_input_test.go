@@ -34,6 +34,8 @@ func TestConsoleUntidyInput(t *testing.T) {
 	u.post("/domains", "name", "Bücher.test").expect(200, "was added", stored)
 	u.get("/domains?q="+name).expect(200, stored)
 	u.post("/domains/two-factor?name="+name).expect(200, "now optional")
+	u.post("/domains/language?name="+name, "language", "tlh").expect(422, "use one of en, de", `value="en" selected`, ">English<")
+	u.post("/domains/language?name="+name, "language", "ja").expect(200, "was saved", `value="ja" selected`)
 	u.post("/accounts/new", "address", "ann@bücher.test", "name", "Ann Öl", "password", "a green tandem").expect(200, "was created")
 	u.get("/accounts?q="+name).expect(200, "ann@"+stored, "Ann Öl")
 	u.get("/accounts?q=a@"+name).expect(200, "ann@"+stored)

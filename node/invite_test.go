@@ -108,6 +108,16 @@ func TestInvitation(t *testing.T) {
 	}
 }
 
+func TestInvitationInTheDomainsLanguage(t *testing.T) {
+	t.Parallel()
+	cfg := onTheWeb(config(t.TempDir()))
+	remote := outside(t, &cfg)
+	n := withUsers(t, cfg)
+	call(t, n, ops.DomainLanguage, admin.LanguageRequest{Domain: "example.org", Language: "fr"})
+	call(t, n, ops.UserInvite, admin.InviteRequest{Address: noorAddr, To: "home@outside.example"})
+	waitFor(t, "a French invitation arrives", func() bool { return remote.Copies("home@outside.example", "Content-Language: fr") == 1 })
+}
+
 func TestInvitationNeedsItsIssuer(t *testing.T) {
 	t.Parallel()
 	n := withUsers(t, onTheWeb(config(t.TempDir())))

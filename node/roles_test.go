@@ -231,6 +231,16 @@ func named[Resp, Req any](f *tenants, request func(string) Req, allowed string, 
 
 func (f *tenants) id(address string) string { return fmt.Sprintf("id:%d", f.ids[address]) }
 
+func inGerman(domain string) admin.LanguageRequest {
+	return admin.LanguageRequest{Domain: domain, Language: "de"}
+}
+
+func (f *tenants) diagnoseCases(denied []string) []roleCase {
+	all := requests[admin.DiagnoseRequest, []admin.DomainReport]{f.n}.allow("example.org", admin.DiagnoseRequest{Cached: true})
+	one := func(s string) admin.DiagnoseRequest { return admin.DiagnoseRequest{Domains: []string{s}} }
+	return append(all, named[[]admin.DomainReport](f, one, "example.org", denied)...)
+}
+
 // cases returns the requests for each operation that domain admins may call. The operations run in
 // the order of their names.
 func (f *tenants) cases() map[string][]roleCase {
@@ -271,14 +281,14 @@ func (f *tenants) cases() map[string][]roleCase {
 	trace, queue := requests[admin.TraceRequest, admin.TraceAnswer]{n}, requests[admin.OutgoingRequest, admin.OutgoingPage]{n}
 	aliceShard := call(f.t, n, ops.UserShow, name(aliceAddr)).Shard
 	return map[string][]roleCase{
-		admin.DomainList: requests[admin.Empty, []admin.Domain]{n}.allow("example.org", admin.Empty{}),
-		admin.DomainDNS:  named[admin.DNSAnswer](f, func(s string) admin.DNSRequest { return admin.DNSRequest{Domain: s} }, "example.org", domains),
-		admin.DiagnoseDomains: append(requests[admin.DiagnoseRequest, []admin.DomainReport]{n}.allow("example.org", admin.DiagnoseRequest{Cached: true}),
-			named[[]admin.DomainReport](f, func(s string) admin.DiagnoseRequest { return admin.DiagnoseRequest{Domains: []string{s}} }, "example.org", domains)...),
-		admin.KeyList:   named[[]admin.Key](f, name, "", domains),
-		admin.KeyImport: named[admin.Key](f, key, "example.org", domains),
-		admin.KeyRemove: named[admin.Key](f, key, "example.org", domains),
-		admin.KeyRotate: named[admin.Key](f, name, "example.org", domains),
+		admin.DomainList:      requests[admin.Empty, []admin.Domain]{n}.allow("example.org", admin.Empty{}),
+		admin.DomainDNS:       named[admin.DNSAnswer](f, func(s string) admin.DNSRequest { return admin.DNSRequest{Domain: s} }, "example.org", domains),
+		admin.DomainLanguage:  named[admin.Done](f, inGerman, "example.org", domains),
+		admin.DiagnoseDomains: f.diagnoseCases(domains),
+		admin.KeyList:         named[[]admin.Key](f, name, "", domains),
+		admin.KeyImport:       named[admin.Key](f, key, "example.org", domains),
+		admin.KeyRemove:       named[admin.Key](f, key, "example.org", domains),
+		admin.KeyRotate:       named[admin.Key](f, name, "example.org", domains),
 
 		admin.UserAdd: named[admin.User](f, account, "new@example.org", foreign, admins, shadows),
 		admin.UserSet: append(named[admin.User](f, account, bobAddr, foreign, admins), named[admin.User](f, func(s string) admin.UserRequest {

@@ -369,3 +369,32 @@ func TestApplyDoesNotTakeOverExternalAccount(t *testing.T) {
 		t.Errorf("the account is %+v", u)
 	}
 }
+
+func TestDomainLanguage(t *testing.T) {
+	f := newApplyFixture(t)
+	expect := func(language string) {
+		t.Helper()
+		got := decoded[[]admin.Domain](t, "", "domain", "list", "--data", f.data)[0]
+		if got.Language != language || !got.RequireTwoFactor {
+			t.Errorf("got %+v, want the language %q and two-factor authentication", got, language)
+		}
+	}
+	f.converge(`domain = [{name = "example.org", language = "DE", require_two_factor = true}]`)
+	expect("de")
+	f.run("domain", "set", "example.org", "--language", "ja")
+	fails(t, "", "domain", "set", "unknown.example", "--language", "ja", "--data", f.data)
+	for _, flags := range [][]string{nil, {"--language", "tlh", "--require-two-factor", "off"}} {
+		r := covey(t, "", append([]string{"domain", "set", "example.org", "--data", f.data}, flags...)...)
+		if r.code == 0 || !strings.Contains(r.err, "--language") {
+			t.Errorf("%q: %+v", flags, r)
+		}
+	}
+	f.run("domain", "set", "example.org", "--require-two-factor", "on")
+	f.converge(`domain = [{name = "example.org"}]`)
+	expect("ja")
+	if got := f.run("domain", "list"); !strings.HasSuffix(got, " ja\n") {
+		t.Errorf("the list lacks the language:\n%s", got)
+	}
+	f.converge(`domain = [{name = "example.org", language = "en"}]`)
+	expect("")
+}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -63,6 +64,49 @@ func (c *domainAddCmd) makeAlias(ctx context.Context) error {
 	return errors.Join(err, undoErr)
 }
 
+type domainSetCmd struct {
+	dataFlags
+	Name             domainName   `arg:"" help:"Domain name."`
+	RequireTwoFactor *switchArg   `help:"Require two-factor authentication for the domain's accounts. Their mail clients then need app passwords." placeholder:"on|off"`
+	Language         *languageArg `help:"Language of quota warnings, invitations and other notices to users who have not chosen one, such as de (at first: en)." placeholder:"TAG"`
+}
+
+// A languageArg is the tag of a language that Covey has a translation for.
+type languageArg struct{ tag string }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (a *languageArg) UnmarshalText(b []byte) error {
+	lang, err := i18n.Parse(string(b))
+	a.tag = lang.Tag()
+	return err
+}
+
+func (c *domainSetCmd) Run(ctx context.Context, io stdio) error {
+	if c.Language == nil && c.RequireTwoFactor == nil {
+		return usageError("expected --language or --require-two-factor")
+	}
+	name := string(c.Name)
+	var changes []string
+	if c.Language != nil { // first, because it is rejected during an upgrade
+		if _, err := call(ctx, c.dataFlags, ops.DomainLanguage, admin.LanguageRequest{Domain: name, Language: c.Language.tag}); err != nil {
+			return err
+		}
+		changes = append(changes, "the default language of "+name+" is now "+c.Language.tag)
+	}
+	if c.RequireTwoFactor != nil {
+		on := c.RequireTwoFactor.on
+		if _, err := call(ctx, c.dataFlags, ops.DomainRequire, admin.RequireRequest{Domain: name, TwoFactor: on}); err != nil {
+			return err
+		}
+		text := "two-factor authentication is now optional in " + name
+		if on {
+			text = "two-factor authentication is now required in " + name + "; mail clients need app passwords"
+		}
+		changes = append(changes, text)
+	}
+	return done(io, c.dataFlags, nil, strings.Join(changes, "\n"))
+}
+
 type domainRemoveCmd struct {
 	dataFlags
 	Name domainName `arg:"" help:"Domain name."`
@@ -87,13 +131,20 @@ func (c *domainListCmd) Run(ctx context.Context, io stdio) error {
 	for i, d := range list {
 		rows[i] = []string{d.Name, strconv.Itoa(d.Accounts), strconv.Itoa(d.Aliases)}
 	}
-	if !slices.ContainsFunc(list, func(d admin.Domain) bool { return d.AliasOf != "" }) {
-		return io.table("domain accounts aliases", rows)
+	header := "domain accounts aliases"
+	if slices.ContainsFunc(list, func(d admin.Domain) bool { return d.AliasOf != "" }) {
+		header += " alias_of"
+		for i, d := range list {
+			rows[i] = append(rows[i], cmp.Or(d.AliasOf, "-"))
+		}
 	}
-	for i, d := range list {
-		rows[i] = append(rows[i], cmp.Or(d.AliasOf, "-"))
+	if slices.ContainsFunc(list, func(d admin.Domain) bool { return d.Language != "" }) {
+		header += " language"
+		for i, d := range list {
+			rows[i] = append(rows[i], cmp.Or(d.Language, "en"))
+		}
 	}
-	return io.table("domain accounts aliases alias_of", rows)
+	return io.table(header, rows)
 }
 
 // done returns err if it is not nil, and otherwise prints the confirmation text.

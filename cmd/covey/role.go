@@ -78,21 +78,6 @@ func domainsText(role admin.Role, domains []string) string {
 	return cmp.Or(strings.Join(domains, ","), "none")
 }
 
-type domainSetCmd struct {
-	dataFlags
-	Name             domainName `arg:"" help:"Domain name."`
-	RequireTwoFactor switchArg  `required:"" help:"Require two-factor authentication for the domain's accounts. Their mail clients then need app passwords." placeholder:"on|off"`
-}
-
-func (c *domainSetCmd) Run(ctx context.Context, io stdio) error {
-	on := c.RequireTwoFactor.on
-	_, err := call(ctx, c.dataFlags, ops.DomainRequire, admin.RequireRequest{Domain: string(c.Name), TwoFactor: on})
-	if on {
-		return done(io, c.dataFlags, err, "two-factor authentication is now required in "+string(c.Name)+"; mail clients need app passwords")
-	}
-	return done(io, c.dataFlags, err, "two-factor authentication is now optional in "+string(c.Name))
-}
-
 type tokenCmd struct {
 	Create tokenCreateCmd `cmd:"" help:"Create an API token and print it. It cannot be shown again."`
 	List   tokenListCmd   `cmd:"" help:"List API tokens."`

@@ -136,6 +136,7 @@ func (a *testAPI) requests() (list []testRequest) {
 		"set_share":          `{"send_as":true}`,
 		"update_account":     `{"disabled":true}`,
 		"update_settings":    `{"quota_bytes":1}`,
+		"update_domain":      `{"language":"de"}`,
 		"update_alias":       `{"targets":["ann@own.example"]}`,
 	}
 	names := strings.NewReplacer(basePath, "", "/aliases/{address}", "/aliases/team@rival.example", "{address}", "ann@rival.example",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )
@@ -16,7 +17,7 @@ func (s *Server) addDomains() {
 	handle(s, route{pattern: "GET /domains", id: "list_domains", summary: "List domains", needs: admin.DomainList}, s.listDomains)
 	handle(s, route{pattern: "POST /domains", id: "create_domain", summary: "Add a domain", needs: admin.DomainAdd, status: http.StatusCreated}, s.createDomain)
 	handle(s, route{pattern: "GET /domains/{domain}", id: "get_domain", summary: "Show a domain", needs: admin.DomainList}, s.getDomain)
-	handle(s, route{pattern: "PATCH /domains/{domain}", id: "update_domain", summary: "Change a domain", needs: admin.DomainRequire}, s.updateDomain)
+	handle(s, route{pattern: "PATCH /domains/{domain}", id: "update_domain", summary: "Change a domain", needs: admin.DomainLanguage}, s.updateDomain)
 	handle(s, route{pattern: "DELETE /domains/{domain}", id: "delete_domain", summary: "Remove a domain that has no accounts or aliases", needs: admin.DomainRemove}, s.deleteDomain)
 	handle(s, route{pattern: "GET /domains/{domain}/dns", id: "list_dns_records", summary: "List the DNS records that a domain needs", needs: admin.DomainDNS}, s.listRecords)
 	handle(s, route{pattern: "GET /domains/{domain}/keys", id: "list_keys", summary: "List DKIM keys, newest first", needs: admin.KeyList}, s.listKeys)
@@ -30,10 +31,11 @@ type domain struct {
 	Aliases          int    `json:"aliases"`
 	AliasOf          string `json:"alias_of,omitempty" doc:"For a domain alias, the domain that it stands for."`
 	RequireTwoFactor bool   `json:"require_two_factor"`
+	Language         string `json:"language" doc:"The language of notices to users who have not chosen one."`
 }
 
 func domainOf(d admin.Domain) domain {
-	return domain{Name: d.Name, Accounts: d.Accounts, Aliases: d.Aliases, AliasOf: d.AliasOf, RequireTwoFactor: d.RequireTwoFactor}
+	return domain{Name: d.Name, Accounts: d.Accounts, Aliases: d.Aliases, AliasOf: d.AliasOf, RequireTwoFactor: d.RequireTwoFactor, Language: cmp.Or(d.Language, "en")}
 }
 
 type domainPath struct {
@@ -78,7 +80,7 @@ func (s *Server) createDomain(ctx context.Context, in *struct{ Body newDomain })
 	if _, err := call(ctx, s, ops.DomainAdd, admin.Name{Name: in.Body.Name}); err != nil {
 		return nil, err
 	}
-	d := domain{Name: s.cfg.Control.DomainName(in.Body.Name)}
+	d := domainOf(admin.Domain{Name: s.cfg.Control.DomainName(in.Body.Name)})
 	if target := in.Body.AliasOf; target != "" {
 		if _, err := call(ctx, s, ops.AliasAdd, admin.Alias{Address: "@" + d.Name, Targets: []string{"@" + target}}); err != nil {
 			_, undoErr := call(ctx, s, ops.DomainRemove, admin.Name{Name: d.Name})
@@ -90,7 +92,8 @@ func (s *Server) createDomain(ctx context.Context, in *struct{ Body newDomain })
 }
 
 type domainChange struct {
-	RequireTwoFactor *bool `json:"require_two_factor,omitempty"`
+	RequireTwoFactor *bool   `json:"require_two_factor,omitempty" doc:"Only operators can change it."`
+	Language         *string `json:"language,omitempty" doc:"A tag such as de. The default is en."`
 }
 
 type updateDomainInput struct {
@@ -99,8 +102,19 @@ type updateDomainInput struct {
 }
 
 func (s *Server) updateDomain(ctx context.Context, in *updateDomainInput) (*response[domain], error) {
+	tag := in.Body.Language
+	if tag != nil { // checked first, so that an invalid request changes nothing
+		if _, err := i18n.Parse(*tag); err != nil {
+			return nil, err
+		}
+	}
 	if on := in.Body.RequireTwoFactor; on != nil {
 		if _, err := call(ctx, s, ops.DomainRequire, admin.RequireRequest{Domain: in.Domain, TwoFactor: *on}); err != nil {
+			return nil, err
+		}
+	}
+	if tag != nil {
+		if _, err := call(ctx, s, ops.DomainLanguage, admin.LanguageRequest{Domain: in.Domain, Language: *tag}); err != nil {
 			return nil, err
 		}
 	}

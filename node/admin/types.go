@@ -77,7 +77,17 @@ type Domain struct {
 	Aliases  int    `json:"aliases"`
 	AliasOf  string `json:"alias_of,omitempty"` // for a domain alias: the domain that it stands for
 
-	RequireTwoFactor bool `json:"require_two_factor,omitempty"` // its accounts must use two-factor authentication
+	RequireTwoFactor bool   `json:"require_two_factor,omitempty"` // its accounts must use two-factor authentication
+	Language         string `json:"language,omitempty"`           // of notices to users who have not chosen one; empty for English
+}
+
+// DomainLanguage is the operation that sets a domain's default language.
+const DomainLanguage = "domain.language" // LanguageRequest → Done
+
+// A LanguageRequest sets the language of notices to a domain's users who have not chosen one.
+type LanguageRequest struct {
+	Domain   string `json:"domain"`
+	Language string `json:"language"` // a tag such as "de" or "en"
 }
 
 // A UserRequest creates or changes an account. Nil fields are left unchanged.

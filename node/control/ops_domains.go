@@ -15,6 +15,7 @@ func domainOperations(svc *domains.Service) []row {
 		newRow(ops.DomainAdd, changesDirectory, byName(noResult(svc.AddDomain)), nil),
 		newRow(ops.DomainRemove, changesDirectory, byName(noResult(svc.RemoveDomain)), nil),
 		newRow(ops.DomainList, reads, noRequest(svc.Domains), ownDomains),
+		newRow(ops.DomainLanguage, changesDirectory, noResult(svc.SetLanguage), checking[admin.Done]((*scope).domain, languageDomain)),
 		newRow(ops.DomainDNS, reads, svc.DomainDNS, checking[admin.DNSAnswer]((*scope).domain, dnsDomain)),
 		newRow(ops.KeyList, reads, byName(svc.Keys), ownKeys),
 		newRow(ops.KeyImport, changesDirectory, svc.ImportKey, checking[admin.Key]((*scope).domain, keyDomain)),
@@ -49,6 +50,8 @@ func diagnoseOwnDomains(ctx context.Context, d *scope, r admin.DiagnoseRequest, 
 }
 
 func dnsDomain(r admin.DNSRequest) string { return r.Domain }
+
+func languageDomain(r admin.LanguageRequest) string { return r.Domain }
 
 func keyDomain(r admin.KeyRequest) string { return r.Domain }
 

@@ -378,3 +378,15 @@ func FuzzAPI(f *testing.F) {
 		}
 	})
 }
+
+func TestAPIDomainLanguage(t *testing.T) {
+	takesLong(t)
+	_, op := startAPI(t, 1)
+	op.want(201, "POST /domains", `{"name":"other.example"}`, `"language":"en"`)
+	own := newAPIClient(t, op.n, admin.DomainAdmin, "other.example")
+	own.want(200, "PATCH /domains/other.example", `{"language":"pl"}`, `"language":"pl"`)
+	own.want(403, "PATCH /domains/example.org", `{"language":"pl"}`)
+	own.want(403, "PATCH /domains/other.example", `{"language":"de","require_two_factor":true}`)
+	op.want(422, "PATCH /domains/other.example", `{"language":"tlh","require_two_factor":true}`)
+	op.want(200, "GET /domains/other.example", "", `"language":"pl"`, `"require_two_factor":false`)
+}

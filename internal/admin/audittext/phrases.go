@@ -22,6 +22,7 @@ func accountPhrases() []phrase {
 		{"domain.remove", "remove the domain {target}"},
 		{"domain.require two_factor=true", "require two-factor authentication in {target}"},
 		{"domain.require", "make two-factor authentication optional in {target}"},
+		{"domain.language", "set the language of {target} to {language}"},
 		{"key.import", "import a DKIM key for {target}"},
 		{"key.rotate", "create a new DKIM key for {target}"},
 		{"hostmail.enable", "enable host mail as {target}"},

@@ -145,6 +145,8 @@ const (
 	DomainRequire Op[admin.RequireRequest, admin.Done]    = admin.DomainRequire
 	AuditList     Op[admin.AuditRequest, admin.AuditPage] = admin.AuditList
 
+	DomainLanguage Op[admin.LanguageRequest, admin.Done] = admin.DomainLanguage
+
 	BackupShow     Op[admin.Empty, admin.BackupStatus]                  = admin.BackupShow
 	BackupBegin    Op[admin.Empty, admin.Done]                          = admin.BackupBegin
 	BackupClusters Op[admin.Empty, []string]                            = admin.BackupClusters

@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/settings"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/listfile"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -86,6 +87,7 @@ func readDomain(t *table) Domain {
 	return Domain{
 		Name:             field(t, "name", validString(covey.ParseDomain)),
 		RequireTwoFactor: field(t, "require_two_factor", boolean),
+		Language:         field(t, "language", validString(i18n.Parse)),
 	}
 }
 

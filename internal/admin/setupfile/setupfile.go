@@ -57,6 +57,7 @@ type Setting struct {
 type Domain struct {
 	Name             Field[string]
 	RequireTwoFactor Field[bool]
+	Language         Field[string]
 }
 
 // An Account is an [[account]] table.

@@ -23,6 +23,11 @@ func (s *Service) RemoveDomain(ctx context.Context, name string) error {
 	return err
 }
 
+// SetLanguage sets a domain's default language.
+func (s *Service) SetLanguage(ctx context.Context, r admin.LanguageRequest) error {
+	return s.cfg.Directory.Languages().Set(ctx, r.Domain, r.Language)
+}
+
 // Domains returns all domains.
 func (s *Service) Domains(context.Context) []admin.Domain {
 	list := []admin.Domain{}
@@ -33,6 +38,7 @@ func (s *Service) Domains(context.Context) []admin.Domain {
 			Aliases:          int(d.Aliases),
 			AliasOf:          s.cfg.Directory.AliasOf(d.Name),
 			RequireTwoFactor: s.cfg.Directory.DomainRequiresTwoFactor(d.Name),
+			Language:         s.cfg.Directory.Languages().Of(d.Name),
 		})
 	}
 	return list

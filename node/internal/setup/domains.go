@@ -1,7 +1,9 @@
 package setup
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
@@ -33,6 +35,7 @@ func (p *plan) planDomains(ctx context.Context, list []setupfile.Domain) {
 			p.problems.Add(line, "a cluster can have at most %d domains", directory.MaxDomains)
 		}
 		p.planTwoFactor(ctx, name, d.RequireTwoFactor)
+		p.planLanguage(ctx, name, d.Language)
 	}
 }
 
@@ -45,6 +48,18 @@ func (p *plan) planTwoFactor(ctx context.Context, domain string, want setupfile.
 	p.validate(ctx, want.Line, func(ctx context.Context) error { return p.Control.RequireTwoFactor(ctx, request) })
 	detail := difference("require_two_factor", current, want.Value)
 	addStep(p, setupfile.Change{Line: want.Line, Action: setupfile.Set, Kind: setupfile.KindDomain, Name: domain, Detail: detail}, ops.DomainRequire, request)
+}
+
+func (p *plan) planLanguage(ctx context.Context, domain string, want setupfile.Field[string]) {
+	languages := p.Directory.Languages()
+	current := cmp.Or(languages.Of(domain), "en")
+	tag := strings.ToLower(want.Value)
+	if !want.IsSet() || tag == current {
+		return
+	}
+	p.validate(ctx, want.Line, func(ctx context.Context) error { return languages.Set(ctx, domain, tag) })
+	change := setupfile.Change{Line: want.Line, Action: setupfile.Set, Kind: setupfile.KindDomain, Name: domain, Detail: difference("language", current, tag)}
+	addStep(p, change, ops.DomainLanguage, admin.LanguageRequest{Domain: domain, Language: tag})
 }
 
 // isLocal reports whether a domain exists or is about to be created.

@@ -45,6 +45,9 @@ type Config struct {
 	Hostname string         // this node's name, which pages show
 	Proxies  []netip.Prefix // reverse proxies that are trusted to report the client's address
 
+	// Demo makes the overview say that this is a demo, and leave out what a demo lacks on purpose.
+	Demo bool
+
 	Now    func() time.Time // nil means time.Now
 	Logger *slog.Logger     // nil discards logs
 }

@@ -27,6 +27,7 @@ type attentionItem struct {
 }
 
 type overviewPage struct {
+	Demo      bool
 	Verdict   verdict
 	Items     []attentionItem
 	Notices   []string // about the spam filter; they are not faults
@@ -45,9 +46,12 @@ func (v *request) showOverview() error {
 		wg                            sync.WaitGroup
 	)
 	wg.Go(func() { node, nodeErr = callIfAllowed(v, ops.DiagnoseNode, admin.Empty{}) })
-	wg.Go(func() {
-		domains, domainErr = call(v, ops.DiagnoseDomains, admin.DiagnoseRequest{Cached: v.wantsPart("health")})
-	})
+	page.Demo = v.s.cfg.Demo
+	if !page.Demo {
+		wg.Go(func() {
+			domains, domainErr = call(v, ops.DiagnoseDomains, admin.DiagnoseRequest{Cached: v.wantsPart("health")})
+		})
+	}
 	if !v.wantsPart("health") && v.may(admin.StatsHistory) {
 		page.Charts, chartsErr = v.loadCharts()
 	}
@@ -64,15 +68,33 @@ func (v *request) showOverview() error {
 		}
 		page.Domains = all[:min(len(all), pageSize)]
 	}
+	if page.Demo {
+		node.Findings = slices.DeleteFunc(node.Findings, expectedInDemo)
+		node.Status.FilterNotices = nil // a demo has too little mail to train the filter
+	}
 	page.Items, page.Notices = nodeItems(node), node.Status.FilterNotices
 	page.addDomains(domains)
 	slices.SortStableFunc(page.Items, func(a, b attentionItem) int { return strings.Compare(a.Tone, b.Tone) }) // errors first
-	if v.may(admin.DiagnoseNode) {
+	switch {
+	case v.may(admin.DiagnoseNode):
 		page.Verdict = overallVerdict(node.Status, page.Items)
-	} else {
+	case page.Demo:
+		page.Verdict = verdict{"good", "The demo needs no DNS records", domainsScope}
+	default:
 		page.Verdict = domainsVerdict(domains)
 	}
 	return v.showLive("overview", "Overview", page)
+}
+
+// expectedInDemo reports whether a finding is about something that only a real server needs.
+func expectedInDemo(f admin.Finding) bool {
+	switch f.Check {
+	case "certificate", "ports", "clock":
+		return true
+	case "backup":
+		return f.Code == "" // findings about backups that the user has set up have a code
+	}
+	return false
 }
 
 // consoleFix returns the fix for a finding, with the console's pages in place of commands.
@@ -287,6 +309,8 @@ func overallVerdict(s admin.Status, items []attentionItem) verdict {
 	return v
 }
 
+const domainsScope = "Your role does not show the state of the servers."
+
 // domainsVerdict is the verdict for roles that do not see the nodes.
 func domainsVerdict(reports []admin.DomainReport) verdict {
 	var wrong, unknown int
@@ -297,16 +321,15 @@ func domainsVerdict(reports []admin.DomainReport) verdict {
 			wrong++
 		}
 	}
-	const scope = "Your role does not show the state of the servers."
 	switch {
 	case len(reports) == 0:
-		return verdict{"warning", "There are no domains", scope}
+		return verdict{"warning", "There are no domains", domainsScope}
 	case wrong > 0:
 		return verdict{"warning", "The DNS records of " + plural(wrong, "domain") + " need fixing", "Until then, mail may not arrive or may be treated as spam."}
 	case unknown > 0:
-		return verdict{"warning", "The DNS records of " + plural(unknown, "domain") + " have not been verified", scope}
+		return verdict{"warning", "The DNS records of " + plural(unknown, "domain") + " have not been verified", domainsScope}
 	}
-	return verdict{"good", "All required DNS records are correct", scope}
+	return verdict{"good", "All required DNS records are correct", domainsScope}
 }
 
 // A textRun is a part of a sentence that is either prose or something to type.

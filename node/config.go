@@ -41,6 +41,9 @@ type Config struct {
 	Files   int          `toml:"-"` // open file limit of the process; 0 for no limit
 	Logger  *slog.Logger `toml:"-"` // if nil, logs are discarded
 
+	// Demo marks a node of covey demo. It changes only the overview of the console.
+	Demo bool `toml:"-"`
+
 	// HostTimeZone returns the time zone that a new cluster starts with, as `covey cluster set
 	// --time-zone` accepts it. If it is nil, that is UTC.
 	HostTimeZone func() (string, error) `toml:"-"`

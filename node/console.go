@@ -24,7 +24,7 @@ func (n *Node) newConsole() (err error) {
 		return nil
 	}
 	n.servers.console, err = console.New(console.Config{
-		Control: n.control, Directory: n.engine.directory, Logon: n.logon, SSO: n.sso,
+		Control: n.control, Directory: n.engine.directory, Logon: n.logon, SSO: n.sso, Demo: n.cfg.Demo,
 		API:       api.New(api.Config{Control: n.control, ClientOf: console.ClientOf, Logger: n.servers.log}),
 		KnownHost: n.isConsoleHost, Hostname: n.cfg.Node.Hostname, Proxies: n.servers.proxies, Logger: n.servers.log,
 	})

@@ -9,6 +9,18 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
+func TestConsoleOverviewOfDemo(t *testing.T) {
+	t.Parallel()
+	cfg := config(t.TempDir())
+	cfg.Listen = ListenConfig{Console: []string{"127.0.0.1:0"}}
+	cfg.Demo = true
+	n := withUsers(t, cfg)
+	call(t, n, ops.RoleSet, admin.RoleRequest{Address: "alice@example.org", Role: admin.Operator})
+	call(t, n, ops.RoleSet, admin.RoleRequest{Address: "bob@example.org", Role: admin.DomainAdmin, Domains: []string{"example.org"}})
+	newConsoleUser(t, n).logIn("alice").get("/").expect(200, "This is a demo", "!No backups", "!self-signed", "![listen]", "!DNS records of")
+	newConsoleUser(t, n).logIn("bob").get("/").expect(200, "The demo needs no DNS records")
+}
+
 func TestConsoleOverviewAndCluster(t *testing.T) {
 	t.Parallel()
 	n, u := withConsole(t)
@@ -16,7 +28,7 @@ func TestConsoleOverviewAndCluster(t *testing.T) {
 	call(t, n, ops.RoleSet, admin.RoleRequest{Address: "bob@example.org", Role: admin.DomainAdmin, Domains: []string{"example.org"}})
 	u.logIn("alice")
 	servertest.WaitFor(t, "both domains are checked", func() bool { return !strings.Contains(u.get("/").body, "have not been checked") })
-	u.expect(200, "problems need fixing", "No backups are scheduled", "example.org", "other.example", "Free disk space")
+	u.expect(200, "problems need fixing", "No backups are scheduled", "example.org", "other.example", "Free disk space", "!This is a demo")
 	u.get("/?part=health").expect(200, "other.example", "!<html", "!Free disk space")
 	u.get("/?part=unknown").expect(404)
 

@@ -55,6 +55,7 @@ func (c *benchCluster) overrides() []string {
 }
 
 func (c *benchCluster) startNodes(ctx context.Context) error {
+	taken := make(map[string]bool)
 	for i := range c.setup.nodes {
 		env := append(c.overrides(), "COVEY_NODE_HOSTNAME=mail."+thirdparty.Domain,
 			"COVEY_OUTBOUND_SMARTHOST="+c.setup.smarthost, "COVEY_OUTBOUND_RESOLVER="+c.setup.resolver, "COVEY_OUTBOUND_DISABLED=false")
@@ -62,9 +63,11 @@ func (c *benchCluster) startNodes(ctx context.Context) error {
 			first := c.nodes[0]
 			env = append(env, "COVEY_CLUSTER_JOIN="+first.addrs["peer"], "COVEY_CLUSTER_SECRET_FILE="+filepath.Join(first.data, "cluster.secret"))
 		}
-		n, err := newChildNode(filepath.Join(c.dir, strconv.Itoa(i+1)), env)
-		if err != nil {
-			return err
+		n := newChildNode(filepath.Join(c.dir, strconv.Itoa(i+1)), env)
+		for service := range childPorts() {
+			if err := n.listen(service, "", taken); err != nil {
+				return err
+			}
 		}
 		c.nodes = append(c.nodes, n)
 		if err := n.start(ctx); err != nil {

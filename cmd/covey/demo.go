@@ -18,27 +18,34 @@ import (
 
 	"github.com/emersion/go-smtp"
 
-	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/cmd/covey/internal/demo"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
 
 type demoCmd struct {
-	Keep string `help:"Keep the data in this directory instead of a temporary one." placeholder:"DIR"`
-	Log  bool   `help:"Show the node's log."`
+	Nodes int    `help:"Number of nodes: 1 or 3. Three nodes are separate processes that receive a trickle of mail, and you can kill and restart them." default:"1" placeholder:"N"`
+	Keep  string `help:"Keep the data in this directory instead of a temporary one." placeholder:"DIR"`
+	Log   bool   `help:"Show the log of each node."`
 }
 
-// Demo settings. The fixed password is acceptable because the node listens only on loopback and
-// stops with the command.
 const (
-	demoDomain    = "example.org"
-	demoPassword  = "covey"
+	demoDomain    = demo.Domain
+	demoPassword  = demo.Password
 	demoOffset    = 10000
 	demoDirPrefix = "covey-demo-"
 )
 
-// Run runs a node with two accounts until ctx is canceled.
+// Validate is called by kong to check the command line.
+func (c *demoCmd) Validate() error {
+	if c.Nodes != 1 && c.Nodes != demoNodes {
+		return errors.New("--nodes must be 1 or 3")
+	}
+	return nil
+}
+
+// Run runs the demo until ctx is canceled.
 func (c *demoCmd) Run(ctx context.Context, io stdio) (err error) {
 	ctx, io, stop := io.cancelOnHangup(ctx)
 	defer stop()
@@ -51,6 +58,17 @@ func (c *demoCmd) Run(ctx context.Context, io stdio) (err error) {
 	}
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
+	}
+	if c.Nodes == demoNodes {
+		return c.runCluster(ctx, io, dir)
+	}
+	return c.runNode(ctx, io, dir)
+}
+
+// runNode runs a single node in this process.
+func (c *demoCmd) runNode(ctx context.Context, io stdio, dir string) (err error) {
+	if hasNode(demoNodeDir(dir, 1)) && !hasNode(dir) {
+		return fmt.Errorf("%s has the data of three nodes: add --nodes 3, or use another directory", dir)
 	}
 	remote, err := openSink(io.out)
 	if err != nil {
@@ -68,10 +86,14 @@ func (c *demoCmd) Run(ctx context.Context, io stdio) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, n.Stop()) }()
-	if err := demoAccounts(ctx, dir); err != nil {
+	at := make(map[string]string)
+	for _, l := range n.Listening() {
+		at[l.Service] = cmp.Or(at[l.Service], l.Address)
+	}
+	if err := populateDemo(ctx, dir, at); err != nil {
 		return err
 	}
-	if err := c.printGuide(io, dir, n.Listening()); err != nil {
+	if err := c.printGuide(io, dir, at); err != nil {
 		return err
 	}
 	select {
@@ -87,6 +109,7 @@ func (c *demoCmd) Run(ctx context.Context, io stdio) (err error) {
 func demoConfig(dir string) node.Config {
 	cfg := node.DefaultConfig(dir, demoOffset)
 	cfg.Node.Hostname = "mail." + demoDomain
+	cfg.Demo = true
 	cfg.Cluster.Shards = 4
 	cfg.Outbound.Disabled = true // never send to the Internet
 	l := &cfg.Listen
@@ -120,33 +143,17 @@ func freeOnLoopback(addr string) string {
 	return addr
 }
 
-// demoAccounts creates the demo domain and accounts, unless a directory kept from an earlier run
-// already has a domain.
-func demoAccounts(ctx context.Context, dir string) error {
+// populateDemo adds the sample accounts and mail through the node with the given directory and
+// addresses. It makes alice an operator, unless a kept directory has an admin or no longer has her.
+func populateDemo(ctx context.Context, dir string, at map[string]string) error {
+	// An interrupt must not leave a kept directory with half of the samples.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
 	c := admin.NewClient(dir)
 	defer c.Close()
-	domains, err := ops.DomainList.Call(ctx, c, admin.Empty{})
-	if err != nil {
+	if err := demo.Populate(ctx, c, demo.Server{SMTP: at["smtp"], IMAP: at["imap"]}); err != nil {
 		return err
 	}
-	if len(domains) > 0 {
-		return demoOperator(ctx, c)
-	}
-	if _, err := ops.DomainAdd.Call(ctx, c, admin.Name{Name: demoDomain}); err != nil {
-		return err
-	}
-	password := demoPassword
-	for _, name := range []string{"alice", "bob"} {
-		req := admin.UserRequest{Address: name + "@" + demoDomain, Password: &password}
-		if _, err := ops.UserAdd.Call(ctx, c, req); err != nil {
-			return err
-		}
-	}
-	return demoOperator(ctx, c)
-}
-
-// demoOperator makes alice an operator, unless a kept directory has an admin or no longer has her.
-func demoOperator(ctx context.Context, c *admin.Client) error {
 	if _, err := ensureOperator(ctx, c, "alice@"+demoDomain); !admin.NotFound(err) {
 		return err
 	}
@@ -181,23 +188,22 @@ To see a bounce, send to nobody@example.com instead.
     curl -sS smtp://{{.At.submission}} -u bob@{{.Domain}}:{{.Password}} --crlf --mail-from bob@{{.Domain}} --mail-rcpt ann@example.com --upload-file -
 
 Read alice's mail:
-  curl -sS -u alice@{{.Domain}}:{{.Password}} 'imap://{{.At.imap}}/INBOX;MAILINDEX=1'
+  curl -sS -u alice@{{.Domain}}:{{.Password}} 'imap://{{.At.imap}}/INBOX;MAILINDEX=*'
   curl -sSk -u alice@{{.Domain}}:{{.Password}} imaps://{{.At.imaps}}/
-  curl -sS -u alice@{{.Domain}}:{{.Password}} pop3://{{.At.pop3}}/1
+  curl -sS -u alice@{{.Domain}}:{{.Password}} pop3://{{.At.pop3}}/$(curl -sS -u alice@{{.Domain}}:{{.Password}} pop3://{{.At.pop3}}/ | grep -c .)
   mutt -f 'imap://alice%40{{.Domain}}:{{.Password}}@{{.At.imap}}/INBOX'
 
 Inspect the node:
   {{.Self}} status --data {{.Dir}}
   curl -sS http://{{.At.metrics}}/metrics
 
+See a cluster survive the loss of a node:
+  {{.Self}} demo --nodes 3
+
 Press Ctrl-C to stop{{if .Temporary}} and delete the data{{end}}.
 `
 
-func (c *demoCmd) printGuide(io stdio, dir string, listening []node.Listening) error {
-	at := make(map[string]string)
-	for _, l := range listening {
-		at[l.Service] = cmp.Or(at[l.Service], l.Address)
-	}
+func (c *demoCmd) printGuide(io stdio, dir string, at map[string]string) error {
 	t, err := template.New("demo").Parse(demoText)
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 const overview = `Usage: covey <command> [flags]
 
 Run a mail server
-  demo                    Try Covey on a temporary node with sample accounts
+  demo                    Try Covey on a temporary node or cluster
   init, serve             Set up a new server, and run it
   apply                   Create the domains, accounts and settings in a file
   node, cluster, secret   Manage nodes, cluster settings and the shared secret

@@ -32,7 +32,7 @@ var version string
 
 // commands is the command table. A new command also needs a place in overview.
 type commands struct {
-	Demo    demoCmd    `cmd:"" help:"Run a temporary node on unprivileged ports, with sample accounts."`
+	Demo    demoCmd    `cmd:"" help:"Run a temporary node or cluster on unprivileged ports, with sample accounts and mail."`
 	Init    initCmd    `cmd:"" help:"Set up a new server: write the configuration, create a domain and an account, and print the DNS records."`
 	Serve   serveCmd   `cmd:"" help:"Run a node."`
 	Apply   applyCmd   `cmd:"" help:"Create the domains, accounts, aliases, roles, settings and backup schedule that a file declares."`

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -19,42 +19,67 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// A childNode is a "covey serve" child process that listens on loopback during a benchmark. It is a
-// separate process so that its CPU time can be measured apart from the load generator's. Signals
-// from the terminal reach both.
+// A childNode is a "covey serve" child process that listens on loopback. It is a separate process so
+// that it can be killed, and so that a benchmark can measure its CPU time apart from its own.
 type childNode struct {
 	data   string // data directory
 	env    []string
 	addrs  map[string]string // listen address by service
 	cmd    *exec.Cmd
+	ready  chan struct{} // closed when the process has become ready
 	exited chan struct{} // closed when the process has exited; nil before the first start
 }
 
 // newChildNode returns a node with the given environment variables. It drops inherited COVEY_
-// variables, which are meant for another node. The ports are not ephemeral, so that no client takes
-// them while the node is down.
-func newChildNode(data string, settings []string) (*childNode, error) {
+// variables, which are meant for another node.
+func newChildNode(data string, settings []string) *childNode {
 	n := &childNode{data: data, addrs: make(map[string]string)}
 	n.env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "COVEY_") })
 	n.env = append(n.env, settings...)
-	for _, service := range []string{"smtp", "submission", "submissions", "lmtp", "imap", "imaps", "pop3", "pop3s", "metrics", "peer", "gossip"} {
-		taken := slices.Collect(maps.Values(n.addrs))
-		addr, err := thirdparty.FreeAddr()
-		for err == nil && slices.Contains(taken, addr) {
-			addr, err = thirdparty.FreeAddr()
-		}
-		if err != nil {
-			return nil, err
-		}
-		n.addrs[service] = addr
-		n.env = append(n.env, "COVEY_LISTEN_"+strings.ToUpper(service)+"="+addr)
+	return n
+}
+
+// childPorts returns the standard port of each service that a node has by default.
+func childPorts() map[string]int {
+	return map[string]int{
+		"smtp": 25, "submission": 587, "submissions": 465, "lmtp": 24, "imap": 143, "imaps": 993,
+		"pop3": 110, "pop3s": 995, "metrics": 9925, "peer": 7947, "gossip": 7946,
 	}
-	return n, nil
+}
+
+// listen gives a service the address addr, or a free one if addr is empty, in use or in taken, and
+// adds it to taken. The port is not ephemeral, so that no client takes it while the node is down.
+func (n *childNode) listen(service, addr string, taken map[string]bool) (err error) {
+	for addr == "" || taken[addr] || addrInUse(addr) {
+		if addr, err = thirdparty.FreeAddr(); err != nil {
+			return err
+		}
+	}
+	taken[addr] = true
+	n.addrs[service] = addr
+	n.env = append(n.env, envName("listen."+service)+"="+addr)
+	return nil
+}
+
+// addrInUse checks UDP as well as TCP, because gossip needs both.
+func addrInUse(addr string) bool {
+	tcp, err := net.Listen("tcp", addr)
+	if err != nil {
+		return errors.Is(err, syscall.EADDRINUSE)
+	}
+	defer tcp.Close()
+	udp, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		return errors.Is(err, syscall.EADDRINUSE)
+	}
+	udp.Close()
+	return false
 }
 
 func (n *childNode) logPath() string { return n.data + ".log" }
 
-// start starts the process and waits until the node is ready. Call kill even if it fails.
+// start starts the process and waits until the node is ready. Call kill even if it fails. Signals
+// from the terminal reach the node too.
 func (n *childNode) start(ctx context.Context) error {
 	err := n.launch(ctx)
 	if err == nil || ctx.Err() != nil { // the node's shutdown log is not useful
@@ -77,6 +102,24 @@ func (n *childNode) launch(ctx context.Context) error {
 	cmd := exec.Command(bin, "serve", "--data", n.data)
 	cmd.Env = n.env
 	cmd.Stderr = log
+	if err := n.spawn(cmd); err != nil {
+		return err
+	}
+	const timeout = time.Minute
+	select {
+	case <-n.ready:
+		return nil
+	case <-n.exited:
+		return errors.New("the node exited before it was ready")
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(timeout):
+		return fmt.Errorf("the node was not ready after %v", timeout)
+	}
+}
+
+// spawn starts cmd as the node's process, and does not wait for it to become ready.
+func (n *childNode) spawn(cmd *exec.Cmd) error {
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
@@ -85,26 +128,17 @@ func (n *childNode) launch(ctx context.Context) error {
 		return err
 	}
 	n.cmd = cmd
+	n.ready = make(chan struct{})
 	n.exited = make(chan struct{})
-	ready := make(chan bool, 1)
 	go func() { // runs until the process exits; kill waits for that
-		ready <- readUntilReady(out)
+		if readUntilReady(out) {
+			close(n.ready)
+		}
 		_, _ = io.Copy(io.Discard, out)
 		_ = cmd.Wait()
 		close(n.exited)
 	}()
-	const timeout = time.Minute
-	select {
-	case ok := <-ready:
-		if !ok {
-			return errors.New("the node exited before it was ready")
-		}
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(timeout):
-		return fmt.Errorf("the node was not ready after %v", timeout)
-	}
+	return nil
 }
 
 // readUntilReady reads a node's output, and reports whether the node became ready.

@@ -7,7 +7,7 @@ VERSION := $(shell git describe --abbrev=12 --tags --always --dirty 2>/dev/null 
 FUZZTIME ?= 5s
 ROUNDS ?= 20
 
-.PHONY: build test race race-servers race-core race-compile check apidiff govulncheck fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests ci-scenarios scenarios scenarios-long pods pods-long chart cover model faulty-imports containers packages release powercut chaos outgrow mutants nightly
+.PHONY: build test race race-servers race-core race-compile check apidiff govulncheck fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests ci-scenarios scenarios scenarios-long browsers pods pods-long chart cover model faulty-imports containers packages release powercut chaos outgrow mutants nightly
 
 build:
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o . ./cmd/covey ./cmd/covey-deliver ./cmd/covey-paper-agent
@@ -104,6 +104,10 @@ scenarios-long:
 	go test -count=1 -timeout 40m ./node/nodetest -nightly -parallel 3
 	COVEY_SCENARIOS=1 go test -count=1 -p 1 -timeout 30m $(SCENARIO_PACKAGES)
 
+# The editor's tests in Firefox and WebKitGTK, with the system clipboard. make scenarios runs them in Chromium.
+browsers:
+	COVEY_SCENARIOS=1 xvfb-run -a go test -count=1 ./test/webmail -run '^TestEditor$$' -browsers firefox,webkit
+
 # Needs root: the Helm chart's pods as processes, which make scenarios also runs.
 # PODS='-pods.logs /tmp/pods' keeps their logs.
 pods:
@@ -181,5 +185,5 @@ mutants:
 # Runs every step even if one fails. Fuzzing comes last because it takes hours.
 NIGHTLY_FUZZTIME ?= 10m
 nightly:
-	$(MAKE) -k build test check chart race scenarios scenarios-long pods-long model faulty-imports bench-rows-short powercut chaos outgrow bench fuzz \
+	$(MAKE) -k build test check chart race scenarios scenarios-long browsers pods-long model faulty-imports bench-rows-short powercut chaos outgrow bench fuzz \
 		ROUNDS=200 CHAOS='-for 30m' FUZZTIME=$(NIGHTLY_FUZZTIME)

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/compose"
 	"github.com/covey-mail/covey/outbound/mx"
+	"github.com/covey-mail/covey/webmail/display"
 )
 
 // A File is an attachment or an inline image.
@@ -144,7 +145,8 @@ func (c *composition) writeBody(w compose.Writer, flowed string) error {
 		w.Multipart(`multipart/related; type="text/html"`, related) // RFC 2387
 		defer w.EndMultipart(related)
 	}
-	w.Text("text/html", strings.NewReplacer("<blockquote>", quoteTag, "\n", "\r\n").Replace(c.HTML+"\n"))
+	linked := display.LinkRich(c.HTML, MaxHTML)
+	w.Text("text/html", strings.NewReplacer("<blockquote>", quoteTag, "\n", "\r\n").Replace(linked+"\n"))
 	for _, image := range c.images {
 		w.NextPart(related)
 		if err := w.File(image); err != nil {

@@ -144,6 +144,7 @@ func (o *storedMessage) html(ours bool) (string, error) {
 		return cleanHTML(text), err
 	}
 	text, err := o.readPart(shown)
+	text = display.UnlinkRich(text)
 	return cleanHTML(strings.TrimSpace(textclean.Lines(strings.ReplaceAll(text, quoteTag, "<blockquote>")))), err
 }
 

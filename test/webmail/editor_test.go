@@ -45,7 +45,12 @@ func control(t *testing.T, ctx context.Context, letter string, more ...chromedp.
 // received returns the decoded parts of a message in the Inbox, by media type.
 func received(t *testing.T, ctx context.Context, uid int) map[string]string {
 	t.Helper()
-	m, err := mail.ReadMessage(strings.NewReader(fetchText(t, ctx, fmt.Sprintf("/source?folder=INBOX&uid=%d", uid))))
+	return decodeParts(t, fetchText(t, ctx, fmt.Sprintf("/source?folder=INBOX&uid=%d", uid)))
+}
+
+func decodeParts(t *testing.T, source string) map[string]string {
+	t.Helper()
+	m, err := mail.ReadMessage(strings.NewReader(source))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,8 +35,9 @@
 	// insert inserts an element's content with a single command, which is one step for Undo.
 	const insert = (rich, content) => {
 		const nextLine = content.lastChild.nodeName === "TABLE" ? "<div><br></div>" : ""; // to continue on
+		const html = content.innerHTML.replace(/ ((<\/\w+>)*)$/, "&nbsp;$1"); // a final space would collapse
 		rich.focus();
-		run("insertHTML", content.innerHTML + nextLine);
+		run("insertHTML", html + nextLine);
 		applyStyles(rich);
 	};
 

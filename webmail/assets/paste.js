@@ -3,13 +3,18 @@
 (() => {
 	const {run, imageType, dataURL} = richEditor;
 
+	// endTyping starts a new undo step. Browsers join inserted text with typed text unless the selection has changed.
+	const endTyping = () => {
+		const selection = getSelection();
+		const range = selection.getRangeAt(0).cloneRange();
+		selection.removeAllRanges();
+		selection.addRange(range);
+	};
 	// insertText keeps runs of spaces, and tabs as spaces. Browsers keep a tab with a style attribute, which is not sent.
-	// The insertText command would make the paste part of the same undo step as the typing before it.
-	const insertText = (editor, text) => {
-		const lines = text.split(/\r\n?|\n/).map(richText.lineElement);
-		const content = document.createElement("div");
-		for (const line of lines) content.append(line);
-		editor.insert(lines.length === 1 ? lines[0] : content);
+	const insertText = (text) => {
+		endTyping();
+		run("insertText", text.split(/\r\n?|\n/).map((line) => richText.lineElement(line).textContent).join("\n"));
+		endTyping();
 	};
 
 	// imageFiles returns the images in a DataTransfer, if they are all that it has. Spreadsheets also offer their cells as an image.
@@ -61,11 +66,11 @@
 			const files = imageFiles(data);
 			notify("");
 			if (files.length) return insert(fromImages(files.map(dataURL)));
-			if (!html) return plain ? insertText(editor, plain) : insert(fromImages([clipboardImage()]));
+			if (!html) return plain ? insertText(plain) : insert(fromImages([clipboardImage()]));
 			try {
 				const pasted = pasteHTML.convert(html, options);
 				const isEmpty = !pasted.content.hasChildNodes() && !pasted.hadHidden; // the plain text can include what is hidden
-				isEmpty && plain ? insertText(editor, plain) : insert(pasted);
+				isEmpty && plain ? insertText(plain) : insert(pasted);
 			} catch {
 				notify(tr("This content is too large or complex to paste. Paste a smaller part, or attach it as a file."));
 			}

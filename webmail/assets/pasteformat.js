@@ -26,6 +26,8 @@
 		context.struck ||= style.textDecorationLine.includes("line-through") || ["single", "double"].includes(officeValue(style, "text-line-through"));
 		if (isInline) context.script = {super: "sup", sub: "sub"}[style.verticalAlign] ?? (e.matches("sup, sub") ? e.localName : parent.script);
 		if (e.localName === "a" && /^(https?:\/\/|mailto:|tel:)./i.test(e.dataset.href)) context.href = e.dataset.href;
+		const lostPhoneLink = e.matches("a:not([data-href])") && /^\+[\d\s.-]{7,}$/.test(e.textContent); // WebKit removes tel: URLs
+		if (lostPhoneLink && !e.children.length) context.href = "tel:+" + e.textContent.replace(/\D/g, "");
 
 		const background = paint(style.backgroundColor, parent.fill);
 		if (!background) return context;

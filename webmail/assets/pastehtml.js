@@ -43,8 +43,10 @@
 	};
 
 	const addImage = (out, e, {style, href, paste}) => {
-		const width = pixels(style.width);
-		const height = pixels(style.height);
+		// Chromium computes no size for an image that has alternative text and no source.
+		const size = (name) => pixels(style[name]) ?? pixels(e.style[name]) ?? Number(e.getAttribute(name) || NaN);
+		const width = size("width");
+		const height = size("height");
 		if (width <= 1 || height <= 1) return; // a spacer or tracking pixel
 		if (!e.dataset.src && e.ariaHidden === "true") return; // a decorative icon
 		if (/^\p{Extended_Pictographic}\P{L}*$/u.test(e.alt)) return out.append(e.alt);
@@ -191,6 +193,10 @@
 		const hadHidden = hasHiddenText(root, paste.visible);
 		const content = element("div");
 		addNode(content, root, {paste, exact});
+		if (isOffice || /\n\s*$/.test(root.textContent)) trimEnd(content); // the space comes from the layout of the markup
+		const line = content.firstChild;
+		const isOneLine = content.childNodes.length === 1 && line.localName === "div" && !line.hasAttributes() && !line.querySelector(blocks);
+		if (isOneLine) line.replaceWith(...line.childNodes); // Firefox would start a new line for it
 		return {content, images: paste.images, hadHidden};
 	});
 

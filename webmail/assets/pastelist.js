@@ -3,10 +3,20 @@
 (() => {
 	const {officeValue} = pasteSource;
 
+	// itemByLook is for WebKit, which removes Office's properties before the page gets the HTML. An item still has
+	// a hanging indent of half an inch per level, and a marker that is padded with spaces in a span of their own.
+	const itemByLook = (e, style) => {
+		const marker = e.firstChild;
+		const hangs = e.className.startsWith("Mso") && parseFloat(style.textIndent) < 0;
+		if (!hangs || !marker?.querySelector?.("span") || !/^\S{1,9}\s{2,}$/.test(marker.textContent)) return;
+		const level = Math.round(parseFloat(style.marginLeft) / 48) || 1;
+		return {level: Math.max(1, Math.min(level, 9)), marker};
+	};
+
 	// wordItem returns the level and the marker element of a paragraph that is a list item.
 	const wordItem = (e, style) => {
 		const level = officeValue(style, "mso-list").match(/\blevel([1-9])/)?.[1];
-		if (!level && !e.querySelector(":scope > [data-list-marker]")) return;
+		if (!level && !e.querySelector(":scope > [data-list-marker]")) return itemByLook(e, style);
 		const marker = [...e.querySelectorAll("span")].find((span) => officeValue(getComputedStyle(span), "mso-list") === "ignore");
 		return marker && {level: Number(level ?? 1), marker};
 	};

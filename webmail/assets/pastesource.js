@@ -13,7 +13,7 @@
 	const attributes = words(`align alt bgcolor border cellpadding cellspacing class color colspan dir face height hidden id lang open
 		popover reversed role rowspan size span start text type valign value width`);
 	const propertyGroups = words("color direction display flex font height left line margin max opacity overflow padding position scale text top transform vertical visibility white width");
-	const otherProperties = words("background-color clip content-visibility list-style-type");
+	const otherProperties = words("alignment-baseline background-color baseline-shift baseline-source clip content-visibility list-style-type");
 	const isSafe = (name) => name.startsWith("--") || propertyGroups.has(name.split("-")[0]) || otherProperties.has(name) ||
 		name.startsWith("border-") && !name.startsWith("border-image");
 
@@ -26,14 +26,14 @@
 	}`;
 
 	const restrictStyle = (style) => {
-		if (style.backgroundImage.includes("(")) style.setProperty("--has-image", "1");
+		if (style.getPropertyValue("background-image").includes("(")) style.setProperty("--has-image", "1");
 		if (["inset(50%)", "inset(100%)", "circle(0px)"].includes(style.clipPath)) style.opacity = 0;
 		for (const name of [...style]) if (!isSafe(name)) style.removeProperty(name);
 	};
 	const restrictRules = (parent) => {
 		for (let i = (parent.cssRules?.length ?? 0) - 1; i >= 0; i--) {
 			const rule = parent.cssRules[i];
-			if (rule instanceof CSSFontFaceRule) {
+			if (rule instanceof CSSFontFaceRule || rule instanceof CSSPageRule) {
 				parent.deleteRule(i);
 				continue;
 			}
@@ -105,7 +105,10 @@
 		if (html.length > maxSource) throw new RangeError("too long");
 		const page = new DOMParser().parseFromString(html.replace(/\0+$/, ""), "text/html");
 		if (page.querySelectorAll("*").length > maxElements) throw new RangeError("too many elements");
-		const isOffice = page.querySelector("meta[content^='Word.'], meta[content^='Excel.'], meta[content^=LibreOffice], .MsoNormal") !== null;
+		const isOffice = page.querySelector("meta[content^='Word.'], meta[content^='Excel.'], meta[content^=LibreOffice], .MsoNormal, td[class^=xl]") !== null;
+		for (const e of page.querySelectorAll("body > * .Apple-converted-space")) { // WebKit makes spaces next to tags non-breaking
+			if (e.textContent === "\u00a0") e.textContent = " ";
+		}
 		const sheets = [...page.querySelectorAll("style:not(noscript *)")].map((e) => styleSheet(e.textContent, e.media));
 		const root = copyTree(page.documentElement, 0);
 

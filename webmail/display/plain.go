@@ -121,6 +121,9 @@ func (p *textConverter) begin() {
 		p.out.WriteString(strings.Repeat(">", quote) + " ")
 	}
 	p.level = quote
+	if p.editor && p.lineStart && len(p.lists) > 1 {
+		p.out.WriteString(strings.Repeat("  ", len(p.lists)-1))
+	}
 	if p.item {
 		mark := "- "
 		if n := len(p.lists) - 1; n >= 0 && p.lists[n] >= 0 {
@@ -150,7 +153,7 @@ func (p *textConverter) addLine() {
 
 // breakAt requests the newlines for the start or end of an element.
 func (p *textConverter) breakAt(name string) {
-	if p.editor && (name == "blockquote" || name == "ul" || name == "ol") {
+	if p.editor && (name == "blockquote" || name == "ul" || name == "ol" || name == "table") {
 		p.breakLines(1)
 	} else if n := blockBreaks(name); n > 0 {
 		p.breakLines(n)
@@ -250,11 +253,23 @@ func (p *textConverter) end(name string) {
 func (p *textConverter) address() {
 	text := p.out.String()[min(p.link, p.out.Len()):]
 	address := strings.TrimPrefix(p.href, "mailto:")
+	if strings.HasPrefix(address, "tel:") && strings.Contains(digitsOf(text), digitsOf(address)) {
+		address = ""
+	}
 	if !p.preview && address != "" && address[0] != '#' && len(address) <= maxAppendedURL && strings.TrimSpace(text) != "" &&
 		!strings.Contains(text, strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(address, "https://"), "http://"), "/")) {
 		p.out.WriteString(" <" + address + ">")
 	}
 	p.href = ""
+}
+
+func digitsOf(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsDigit(r) {
+			return r
+		}
+		return -1
+	}, s)
 }
 
 // maxLines limits the lines of plain text that are shown.

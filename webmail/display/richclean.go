@@ -201,6 +201,9 @@ func (w *richWriter) readTag(e richElement, more bool) richTag {
 			*field = string(value)
 		}
 		name, ok := richAttributes[string(key)]
+		if e.outName == "table" && string(key) == "role" && string(value) == "presentation" { // see isLayoutTable
+			name, ok = "role", true
+		}
 		if ok && !slices.ContainsFunc(tag.attrs, func(a attribute) bool { return a.name == name }) {
 			tag.attrs = append(tag.attrs, attribute{name, string(value)})
 		}

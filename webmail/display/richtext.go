@@ -22,8 +22,8 @@ const (
 func RichText(rich string) string { return TextOf(flatten(rich)) }
 
 // EditorText is like RichText, but has the same lines as the formatting editor: it keeps every empty
-// line, and adds none around quotes and lists. An unquoted line that starts with ">" is indented by
-// a space, so that it is not mistaken for a quote.
+// line, and adds none around quotes, lists and tables. Nested lists are indented. An unquoted line that
+// starts with ">" is indented by a space, so that it is not mistaken for a quote.
 func EditorText(rich string) string {
 	p := textConverter{scanner: newScanner(flatten(rich)), editor: true}
 	return p.convert()
@@ -47,37 +47,72 @@ func flatten(rich string) string {
 }
 
 // dataRows reports, for each table row in order, whether to write it as a line of cells. A row that
-// contains a table, a single cell or no text is treated as layout.
+// contains a table, a single cell or no text is treated as layout. In a layout table, so is a row
+// with an image or with several lines in a cell.
 func dataRows(rich string) (isData []bool) {
 	type row struct {
-		index, cells int
-		text, nested bool
+		index, cells        int
+		text, nested        bool
+		inLayout            bool
+		cellText, lineEnded bool // the current cell has text; a line has ended after that text
+		tall                bool // there is an image, or a cell with several lines
 	}
 	var open []row
+	var layout []bool // for each open table
 	for s := newScanner(rich); ; {
 		t := s.next()
 		if t == html.ErrorToken {
 			return isData
 		}
 		name, _ := s.TagName()
-		if t == html.StartTagToken && string(name) == "tr" {
-			open, isData = append(open, row{index: len(isData)}), append(isData, false)
+		switch {
+		case t == html.StartTagToken && string(name) == "table":
+			layout = append(layout, isLayoutTable(rich[s.from:s.at]))
+		case t == html.EndTagToken && string(name) == "table" && len(layout) > 0:
+			layout = layout[:len(layout)-1]
+		case t == html.StartTagToken && string(name) == "tr":
+			open = append(open, row{index: len(isData), inLayout: len(layout) > 0 && layout[len(layout)-1]})
+			isData = append(isData, false)
 		}
 		if len(open) == 0 {
 			continue
 		}
-		switch r := &open[len(open)-1]; {
-		case t == html.TextToken:
-			r.text = r.text || strings.TrimSpace(rich[s.from:s.at]) != ""
+		r := &open[len(open)-1]
+		if string(name) == "br" || blockBreaks(string(name)) > 0 {
+			r.lineEnded = r.cellText
+		}
+		switch {
+		case t == html.TextToken && strings.TrimSpace(rich[s.from:s.at]) != "":
+			r.text, r.cellText = true, true
+			r.tall = r.tall || r.lineEnded
 		case t == html.EndTagToken && string(name) == "tr":
-			isData[r.index], open = r.cells > 1 && r.text && !r.nested, open[:len(open)-1]
+			isLayout := r.nested || r.inLayout && r.tall
+			isData[r.index] = r.cells > 1 && r.text && !isLayout
+			open = open[:len(open)-1]
 		case t == html.EndTagToken:
 		case string(name) == "td", string(name) == "th":
 			r.cells++
+			r.cellText, r.lineEnded = false, false
+		case string(name) == "img":
+			r.tall = true
 		case string(name) == "table":
 			r.nested = true
 		}
 	}
+}
+
+// isLayoutTable reports whether a sanitized table tag says that the table only arranges its content.
+func isLayoutTable(tag string) bool { return strings.Contains(tag, ` role="presentation"`) }
+
+// strikesOut reports whether a sanitized, lowercase style draws a line through text.
+func strikesOut(style string) (struck bool) {
+	for declaration := range strings.SplitSeq(style, ";") {
+		name, value, _ := strings.Cut(strings.TrimSpace(declaration), ":")
+		if name == "text-decoration" || name == "text-decoration-line" {
+			struck = strings.Contains(value, "line-through")
+		}
+	}
+	return struck
 }
 
 // A flattener rewrites HTML so that TextOf produces the output described for RichText.
@@ -138,7 +173,7 @@ func (f *flattener) start(tag string) {
 		switch key, value, more = f.TagAttr(); string(key) {
 		case "style":
 			style = strings.ToLower(string(value))
-			struck = struck || strings.Contains(style, "line-through")
+			struck = struck || strikesOut(style)
 		case "start", "value", "type", "reversed":
 			list.set(name, string(key), string(value))
 		case "colspan":

@@ -192,7 +192,11 @@ func (u *User) UpdatePreferences(ctx context.Context, change func(*Preferences))
 		}
 		p.setDefaultUndo(u.cfg.Undo)
 		stored := p.Translation // a later version may have more languages
+		hadUK := p.Language == "en-GB"
 		change(&p)
+		if err := feature.BritishDates.Require(u.cfg.Directory.Level()); err != nil && p.Language == "en-GB" && !hadUK {
+			return err // an earlier version would reject every later change
+		}
 		if _, ok := i18n.Find(p.Translation); !ok && p.Translation != "" && p.Translation != stored {
 			return covey.Errorf(covey.Invalid, "%w", covey.Bound("That language is not supported."))
 		}

@@ -110,4 +110,5 @@ var (
 	HostMail = Feature{level: LevelRoutes, name: "host mail"}
 
 	DomainLanguage = Feature{level: LevelRoutes, name: "the language of a domain"}
+	BritishDates   = Feature{level: LevelRoutes, name: "this date format"}
 )

@@ -2,6 +2,7 @@ package webmail
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/fixedtext"
@@ -42,6 +43,8 @@ func loginFailure(lang *i18n.Language, reason string) string {
 		return lang.T("wrong password")
 	case reason == "" || lang == nil:
 		return reason
+	case strings.HasPrefix(reason, "the password "): // it is empty, too long or not text
+		return lang.T("wrong password")
 	case slices.Contains(loginFailures, i18n.Text(reason)):
 		return lang.T(i18n.Text(reason))
 	}

@@ -34,6 +34,9 @@ func unknownVariables(environ []string) (warnings []string) {
 		if !strings.HasPrefix(name, variablePrefix) || strings.Contains(name, "_SERVICE_") || strings.Contains(name, "_PORT") || name == testSegmentVariable {
 			continue
 		}
+		if name == "COVEY_SCENARIOS" { // the nightly tests run commands with it
+			continue
+		}
 		best, distance := nearest(name, known)
 		if distance == 0 {
 			continue

@@ -126,7 +126,7 @@ func Split(text string) (list []string) {
 		case c == '(' || c == ')':
 			comment = c == '('
 		case sawAt && !bracket && !comment:
-			if r, _ := utf8.DecodeRuneInString(text[i:]); strings.ContainsRune("，、；", r) {
+			if r, _ := utf8.DecodeRuneInString(text[i:]); strings.ContainsRune("，、；", r) && text[i-1] < utf8.RuneSelf { // not in a name such as 山田@営業、東京
 				cut(i)
 			}
 		}

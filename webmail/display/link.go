@@ -58,10 +58,7 @@ func withoutControls(url string) string {
 // the value of Options.Letters.
 func linkText(w *bufio.Writer, text, prefix string) {
 	for len(text) > 0 {
-		n := strings.IndexFunc(text, endsWord)
-		if n < 0 {
-			n = len(text)
-		}
+		n := wordLength(text)
 		linkWord(w, text[:n], prefix)
 		text = text[n:]
 		n = strings.IndexFunc(text, func(r rune) bool { return !endsWord(r) })
@@ -71,6 +68,24 @@ func linkText(w *bufio.Writer, text, prefix string) {
 		escape(w, text[:n])
 		text = text[n:]
 	}
+}
+
+// wordLength also ends a word at a Japanese or Korean particle, which no space separates from an address.
+func wordLength(text string) int {
+	isASCII := func(r rune) bool { return r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r)) }
+	isParticle := func(r rune) bool { return r > unicode.MaxASCII && unicode.In(r, unicode.Hiragana, unicode.Hangul) }
+	var last rune
+	inPath := false
+	for i, r := range text {
+		follows := isParticle(r) && isASCII(last) || last == '/' && r == 'を'
+		precedes := isParticle(last) && isASCII(r) && !inPath
+		if endsWord(r) || follows || precedes {
+			return i
+		}
+		last = r
+		inPath = inPath || r == '/'
+	}
+	return len(text)
 }
 
 // endsWord reports whether r ends a URL or an email address. This includes CJK punctuation, since

@@ -72,7 +72,7 @@ func (v folderHandler) renderFolders(reason string) error {
 	for _, entry := range list {
 		f := byName[entry.Name]
 		m := managedFolder{
-			folder: entry, Path: entry.Name[:strings.LastIndexByte(entry.Name, '/')+1], Messages: f.Messages, Bytes: f.Bytes, Box: uint64(f.ID),
+			folder: entry, Path: entry.path[:strings.LastIndexByte(entry.path, '/')+1], Messages: f.Messages, Bytes: f.Bytes, Box: uint64(f.ID),
 			LastUID: max(f.UIDNext, 1) - 1, Open: entry.Here, Special: specialIndex(f) < len(specialFolders), To: f.Name, Toggle: href("/folders", "find", page.Find),
 		}
 		if !m.Open {
@@ -203,15 +203,15 @@ func (c *folderChange) create(parent, name string) (notice, error) {
 	if parent != "" {
 		name = parent + "/" + name
 	}
-	name, err := folderName(name)
+	name, err := typedFolderName(c.v, name)
 	if err != nil {
 		return notice{}, err
 	}
 	err = folderHandler{c.v}.createFolder(name)
 	if errors.Is(err, covey.Exists) { // possibly a repeated request
-		return notice{Text: c.v.lang.T("Folder “{folder}” already exists.", name)}, nil
+		return notice{Text: c.v.lang.T("Folder “{folder}” already exists.", labelOf(c.v.lang, name))}, nil
 	}
-	return notice{Text: c.v.lang.T("Folder “{folder}” created.", name)}, err
+	return notice{Text: c.v.lang.T("Folder “{folder}” created.", labelOf(c.v.lang, name))}, err
 }
 
 // createFolder creates a folder and subscribes to it, because some mail clients show only subscribed folders.
@@ -226,7 +226,7 @@ func (v folderHandler) createFolder(name string) error {
 // createDestination returns the folder with a name that the user typed, which it creates if necessary. If
 // the user must choose another name, it returns the reason instead.
 func (v folderHandler) createDestination(typed string) (name, problem string, err error) {
-	if name, err = folderName(typed); err == nil {
+	if name, err = typedFolderName(v.request, typed); err == nil {
 		err = v.createFolder(name)
 	}
 	switch kind := covey.KindOf(err); {
@@ -276,11 +276,11 @@ func (c *folderChange) rename(to string) (notice, error) {
 	if err := c.checkNotSpecial(); err != nil {
 		return notice{}, err
 	}
-	to, err := folderName(to)
+	to, err := typedFolderName(c.v, to)
 	if err != nil {
 		return notice{}, err
 	}
-	n := notice{Text: c.v.lang.T("Folder “{folder}” renamed to “{name}”.", c.name, to)}
+	n := notice{Text: c.v.lang.T("Folder “{folder}” renamed to “{name}”.", labelOf(c.v.lang, c.name), labelOf(c.v.lang, to))}
 	if alreadyDone := c.find(c.name) == nil && c.find(to) != nil || to == c.name; !alreadyDone {
 		if err := c.renameTo(to); err != nil {
 			return n, err

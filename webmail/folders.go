@@ -16,6 +16,7 @@ import (
 type folder struct {
 	Name   string // full path
 	Label  string // last path component, or the label of a special folder
+	path   string // Name as it is displayed
 	Icon   string
 	URL    string
 	Depth  int    // indentation level, at most 4
@@ -121,10 +122,14 @@ func sidebarFolders(lang *i18n.Language, all []mailbox.Folder, here string) []fo
 			Name: f.Name, Label: f.Name[strings.LastIndexByte(f.Name, '/')+1:], Icon: "folder", URL: "/?folder=" + url.QueryEscape(f.Name),
 			Depth: min(strings.Count(f.Name, "/"), 4), Count: f.Unseen, Here: f.Name == here, NoMail: f.NoSelect,
 		}
+		entry.path = labelOf(lang, f.Name)
 		if p := specialIndex(f.Folder); p < len(specialFolders) {
 			entry.Icon, entry.Depth = specialFolders[p].icon, 0
 			if f.Name == specialFolders[p].name {
 				entry.Label = lang.T(specialFolders[p].label)
+				if lang != nil && entry.Label != f.Name && hasFolder(all, entry.Label) { // as after an import
+					entry.Label += " (" + f.Name + ")"
+				}
 			}
 			switch specialFolders[p].use {
 			case storage.Drafts:
@@ -164,6 +169,9 @@ func sortKey(name string) string {
 
 // labelOf returns the display name of a folder.
 func labelOf(lang *i18n.Language, name string) string {
+	if top, rest, nested := strings.Cut(name, "/"); nested && lang != nil {
+		return labelOf(lang, top) + "/" + rest
+	}
 	if name == mailbox.SnoozeFolder {
 		return lang.T("folder::Snoozed")
 	}
@@ -173,4 +181,25 @@ func labelOf(lang *i18n.Language, name string) string {
 		}
 	}
 	return name
+}
+
+func hasFolder(all []mailbox.Folder, name string) bool {
+	return slices.ContainsFunc(all, func(f mailbox.Folder) bool { return f.Exists && f.Name == name })
+}
+
+// typedFolderName is like folderName, but understands the translated label of a special folder at the start
+// of the path, unless another folder has that name.
+func typedFolderName(v *request, typed string) (string, error) {
+	name, err := folderName(typed)
+	if err != nil || v.lang == nil {
+		return name, err
+	}
+	all, err := v.mailboxes()
+	top, _, _ := strings.Cut(name, "/")
+	for _, p := range specialFolders {
+		if top == v.lang.T(p.label) && hasFolder(all, p.name) && !hasFolder(all, top) {
+			return p.name + name[len(top):], nil
+		}
+	}
+	return name, err
 }

@@ -56,3 +56,17 @@ func TestLanguageSetting(t *testing.T) {
 	save("")
 	s.shows("/", `<html lang="en"`)
 }
+
+func TestTranslatedFolderPaths(t *testing.T) {
+	s := newSite(t)
+	s.keep("INBOX", "Subject: Hello\n\nHello\n")
+	create := func(tag, name string) {
+		s.do("/settings/mail", url.Values{"undo": {"0"}, "translation": {tag}})
+		s.do("/folders", url.Values{"do": {"make"}, "name": {name}})
+	}
+	create("de", "Posteingang/A")
+	s.shows("/folders", `value="INBOX/A">Posteingang/A<`, `-value="Posteingang"`)
+	create("en", "Posteingang")
+	create("de", "Posteingang/B")
+	s.shows("/folders", `value="Posteingang/B"`, "Posteingang (INBOX)")
+}

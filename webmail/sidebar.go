@@ -174,7 +174,7 @@ func (v pageData) Targets() template.HTML {
 // FullLabel returns the label to use outside the folder tree: the full path for a subfolder.
 func (f folder) FullLabel() string {
 	if f.Depth > 0 {
-		return f.Name
+		return f.path
 	}
 	return f.Label
 }

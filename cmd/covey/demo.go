@@ -110,6 +110,7 @@ func demoConfig(dir string) node.Config {
 	cfg := node.DefaultConfig(dir, demoOffset)
 	cfg.Node.Hostname = "mail." + demoDomain
 	cfg.Demo = true
+	cfg.Node.Drop = "" // the host's mail belongs to a real node
 	cfg.Cluster.Shards = 4
 	cfg.Outbound.Disabled = true // never send to the Internet
 	l := &cfg.Listen

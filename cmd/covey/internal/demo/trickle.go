@@ -85,7 +85,8 @@ func (t *Trickle) send(ctx context.Context, s Server) {
 
 // Read fetches the messages that have not been read yet. The count is valid even with an error.
 func (t *Trickle) Read(ctx context.Context, s Server) (Count, error) {
-	ctx, cancel := context.WithTimeout(ctx, sessionTimeout)
+	unread := max(len(t.bodies)-len(t.found), 0)
+	ctx, cancel := context.WithTimeout(ctx, sessionTimeout+time.Duration(unread)*2*time.Millisecond)
 	defer cancel()
 	if err := s.withIMAP(ctx, bob, t.fetch); err != nil {
 		return t.count, err

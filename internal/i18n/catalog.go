@@ -1,6 +1,7 @@
 package i18n
 
 import (
+	"bytes"
 	"embed"
 	"fmt"
 	"slices"
@@ -43,7 +44,7 @@ func loadCatalog(tag string) *catalog {
 
 // parseCatalog leaves out the entries that are unfinished or marked as fuzzy.
 func parseCatalog(content []byte) (*catalog, error) {
-	file, err := po.Parse(content)
+	file, err := po.Parse(bytes.TrimPrefix(content, []byte("\ufeff")))
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ func TestCatalogs(t *testing.T) {
 				checkCatalog(t, c, used)
 				return
 			}
-			merged := merge(t, po.MustParse(content), c.rule.NPlurals, used)
+			merged := merge(t, po.MustParse(bytes.TrimPrefix(content, []byte("\ufeff"))), c.rule.NPlurals, used)
 			if err := os.WriteFile(name, merged, 0o644); err != nil {
 				t.Fatal(err)
 			}

@@ -91,13 +91,13 @@ func wordLength(text string) int {
 // endsWord reports whether r ends a URL or an email address. This includes CJK punctuation, since
 // those languages do not put spaces between words.
 func endsWord(r rune) bool {
-	return unicode.IsSpace(r) || strings.ContainsRune("<>\"“”„«»‘’、。，；：！？（）「」『』【】《》", r)
+	return unicode.IsSpace(r) || strings.ContainsRune("<>\"“”„«»‘’—…、。，；：！？（）「」『』【】《》", r)
 }
 
 // linkWord writes one word, with links for any URL or email addresses in it.
 func linkWord(w *bufio.Writer, word, prefix string) {
 	if start := startOfURL(word); start >= 0 {
-		end := start + len(trimURL(word[start:]))
+		end := start + len(trimURL(cutSentence(word[start:])))
 		if href := safeLink(word[start:end]); href != "" {
 			escape(w, word[:start])
 			writeLink(w, href, word[start:end])
@@ -141,6 +141,28 @@ func startOfURL(word string) int {
 	return -1
 }
 
+// cutSentence removes the Chinese, Japanese or Korean text that follows a URL or a domain without a
+// space. A path can mix scripts, so it ends only at the scripts in which particles are written.
+func cutSentence(url string) string {
+	var previous rune
+	inPath, hasDot := false, false
+	for i, r := range url {
+		followsASCII := previous < utf8.RuneSelf && (unicode.IsLetter(previous) || unicode.IsDigit(previous))
+		changesScript := hasDot && followsASCII && isCJK(r)
+		if changesScript && (!inPath || unicode.In(r, unicode.Hiragana, unicode.Hangul)) {
+			return url[:i]
+		}
+		hasDot = hasDot || r == '.' && !strings.HasSuffix(url[:i], "www")
+		inPath = inPath || hasDot && r == '/'
+		previous = r
+	}
+	return url
+}
+
+func isCJK(r rune) bool {
+	return r >= utf8.RuneSelf && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul)
+}
+
 // trimURL removes trailing punctuation and unbalanced closing brackets from a URL.
 func trimURL(url string) string {
 	open := map[byte]int{')': strings.Count(url, "(") - strings.Count(url, ")"), ']': strings.Count(url, "[") - strings.Count(url, "]"), '}': -1}
@@ -167,6 +189,15 @@ func linkAddress(w *bufio.Writer, s, prefix string) {
 	}
 	address := strings.TrimRight(s[start:], ".:!?)]}*_'~|")
 	local, domain, ok := strings.Cut(address, "@")
+	domain = cutSentence(domain)
+	sentence := strings.TrimRightFunc(local, func(r rune) bool { return !isCJK(r) })
+	if sentence != local && !strings.ContainsFunc(domain, isCJK) {
+		start += len(sentence)
+		local = local[len(sentence):]
+	}
+	if ok {
+		address = s[start : start+len(local)+len("@")+len(domain)]
+	}
 	if !ok || len(address) > 254 || !isLocalPart(local) || !isDomain(domain) {
 		escape(w, s)
 		return
@@ -191,7 +222,7 @@ func isDomain(s string) bool {
 		}
 	}
 	dot := strings.LastIndexByte(s, '.')
-	return dot >= 0 && len(s)-dot > 2
+	return dot >= 0 && len(s)-dot > 2 && strings.ContainsFunc(s[dot:], unicode.IsLetter) // not a price or a version
 }
 
 func writeLink(w *bufio.Writer, href, text string) {

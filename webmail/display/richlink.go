@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/net/html"
 )
@@ -22,12 +23,13 @@ func LinkRich(rich string, maxBytes int) string {
 	var out strings.Builder
 	w := bufio.NewWriter(&out)
 	openLinks := 0
+	midWord := false // the previous run ended inside a word
 	s := newScanner(rich)
 	for t := s.next(); t != html.ErrorToken && out.Len() <= maxBytes; t = s.next() {
 		token := rich[s.from:s.at]
 		switch {
 		case t == html.TextToken && openLinks == 0:
-			linkRun(w, token, rich[s.at:])
+			midWord = linkRun(w, token, rich[s.at:], midWord)
 			continue
 		case strings.HasPrefix(token, "<a "):
 			openLinks++
@@ -43,23 +45,34 @@ func LinkRich(rich string, maxBytes int) string {
 	return out.String()
 }
 
-// linkRun writes a run of escaped text with links, given the HTML that follows it.
-func linkRun(w *bufio.Writer, escaped, rest string) {
+// linkRun writes a run of escaped text with links, given the HTML that follows it and whether it
+// starts inside a word. It reports whether it ends inside one.
+func linkRun(w *bufio.Writer, escaped, rest string, startsMidWord bool) (endsMidWord bool) {
+	isContinued := continuedWord.MatchString(rest)
+	last, _ := utf8.DecodeLastRuneInString(escaped)
+	endsMidWord = isContinued && last < utf8.RuneSelf && isLocalPart(string(last))
 	hasURL := strings.Contains(escaped, "://") || strings.Contains(strings.ToLower(escaped), "www.")
 	// Mail clients recognize the line that introduces a quote, which is therefore left as it is.
 	isAttribution := strings.HasSuffix(escaped, ":") && strings.HasPrefix(rest, "</div><blockquote")
 	hasAddress := strings.Contains(escaped, "@") && !isAttribution
 	if !hasURL && !hasAddress {
 		w.WriteString(escaped)
-		return
+		return endsMidWord
 	}
 	text := html.UnescapeString(escaped)
+	inWord := func(r rune) bool { return !endsWord(r) }
+	if startsMidWord && !hasURL { // the end of an address can be someone else's address
+		after := strings.TrimLeftFunc(text, inWord)
+		escape(w, text[:len(text)-len(after)])
+		text = after
+	}
 	whole := text
-	if continuedWord.MatchString(rest) { // a link to part of a URL would lead to the wrong place
-		whole = strings.TrimRightFunc(text, func(r rune) bool { return !endsWord(r) })
+	if isContinued { // a link to part of a URL would lead to the wrong place
+		whole = strings.TrimRightFunc(text, inWord)
 	}
 	linkText(w, whole, "")
 	escape(w, text[len(whole):])
+	return endsMidWord
 }
 
 // UnlinkRich removes the links that LinkRich added. Otherwise, a URL that is corrected in a reopened

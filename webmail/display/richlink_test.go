@@ -16,6 +16,15 @@ func TestLinkRich(t *testing.T) {
 		"<div>a@b.org wrote:</div><blockquote>yes":     "<div>a@b.org wrote:</div><blockquote>yes",
 		"javascript://example.org and 5 @ 3.50 apiece": "javascript://example.org and 5 @ 3.50 apiece",
 		strings.Repeat("a@b.org ", 20):                 strings.Repeat("a@b.org ", 20),
+
+		"<b>ann.</b>lee@b.org <b>To:</b>a@b.org": "<b>ann.</b>lee@b.org <b>To:</b>[mailto:a@b.org|a@b.org]",
+		"3@4.50 lib@18.2.10":                     "3@4.50 lib@18.2.10",
+		"www.b.org/a—see":                        "[http://www.b.org/a|www.b.org/a]—see",
+		"連絡はa@b.orgまで":                           "連絡は[mailto:a@b.org|a@b.org]まで",
+		"www.b.org입니다":                           "[http://www.b.org|www.b.org]입니다",
+		"https://b.org/aをご覧ください":                 "[https://b.org/a|https://b.org/a]をご覧ください",
+		"https://b.org/JR東日本":                    "[https://b.org/JR東日本|https://b.org/JR東日本]",
+		"用户1@例子.中国":                              "[mailto:用户1@例子.中国|用户1@例子.中国]",
 	} {
 		if got := short.Replace(LinkRich(rich, 1000)); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", rich, got, want)

@@ -4,7 +4,7 @@ import "github.com/covey-mail/covey/internal/i18n"
 
 // editorScripts returns the scripts of the formatting editor, in the order in which they must run.
 func editorScripts() []string {
-	return []string{"richtext.js", "editor.js", "pastesource.js", "pastehidden.js", "pastelist.js", "pasteformat.js", "pastehtml.js", "paste.js"}
+	return []string{"richtext.js", "editor.js", "pastesource.js", "pastehidden.js", "pastelist.js", "pastesymbol.js", "pasteformat.js", "pastehtml.js", "paste.js"}
 }
 
 // A textColor is a choice in the formatting editor.

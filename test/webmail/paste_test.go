@@ -40,6 +40,13 @@ var pasteSamples = []pasteSample{
 	{name: "apple-notes", text: "Shopping\n- Tea\n  - ~~Green~~", marked: map[string]string{"b": "Shopping", "[color]": ""}},
 	{name: "libreoffice-calc", text: "Item | Price\nDesk | ~~350~~\nLamp | 39\nNet prices", marked: map[string]string{"[align=right]": "350,39"}},
 	{name: "libreoffice-writer", text: "Offer\n\nDelivery in March. Final.\n1. Desks\n  - Oak\n2. Lamps\nRegards", marked: map[string]string{"[color='#ff0000'] b": "March"}},
+	{name: "word-symbols", text: "Dose ≤ 5 μg → ☑"},
+	{name: "word-mixed-lists", text: "1. Pack\n  a. Label\n    i. Red\n    ii. Blue\n✗ Piano\n1. Move", marked: map[string]string{"ol[dir=rtl]": "Move"}, officeOnly: true},
+	{name: "word-online", text: "Plan\n\nPack", marked: map[string]string{"h2, [style*=background]": "Plan"}},
+	{name: "excel-fragment", text: "12 | 500\nDesk | 39", officeOnly: true},
+	{name: "google-checklist", text: "- ☑ Pack\n- ☐ Move"},
+	{name: "web-dark", text: "Run make test now", marked: map[string]string{"[color]": "test", "[color='#000000']": "test"}},
+	{name: "web-numbers", text: "12 500\nOrder 12 500\n12 500\n1/2+10^3 Oak(wood)\n1. one\n\n3. three"},
 	{name: "web-page", text: "Sale\n\nWas ~~350~~, now 320\nIn stock\nTerms\nOrder here", marked: map[string]string{"a": ""}, dropsImage: true},
 }
 
@@ -71,6 +78,8 @@ func TestEditor(t *testing.T) {
 				t.Run(sample.name, func(t *testing.T) { s.testSample(t, sample) })
 			}
 			t.Run("undo", s.testUndo)
+			t.Run("redo", s.testRedo)
+			t.Run("cut and paste", s.testCutAndPaste)
 			t.Run("within a line", s.testWithinLine)
 			t.Run("formatting", s.testFormatting)
 			t.Run("links", s.testLinks)
@@ -175,6 +184,28 @@ func (s *editorSession) testUndo(t *testing.T) {
 		undo()
 	}
 	s.send(t, "Hello", nil)
+}
+
+func (s *editorSession) testRedo(t *testing.T) {
+	s.compose(t)
+	s.paste(t, "text/html", `<span style="color:white;background:navy">Desks</span>`)
+	s.await(t, richField+`.textContent`)
+	s.control(t, "z")
+	s.await(t, "!"+richField+`.textContent`)
+	s.value(t, `document.execCommand("redo")`) // browsers differ in the key
+	s.send(t, "Desks", map[string]string{"[style*=background]": "Desks"})
+}
+
+func (s *editorSession) testCutAndPaste(t *testing.T) {
+	s.compose(t)
+	s.paste(t, "text/html", `<h2>Plan</h2><p>Pack</p><p>Move</p>`)
+	s.await(t, richField+`.textContent`)
+	s.control(t, "a")
+	s.control(t, "x")
+	s.await(t, "!"+richField+`.textContent`)
+	s.control(t, "v")
+	s.await(t, richField+`.textContent`)
+	s.send(t, "Plan\n\nPack\nMove", map[string]string{"h2": "Plan"})
 }
 
 func (s *editorSession) testWithinLine(t *testing.T) {

@@ -27,6 +27,18 @@
 			if (changed.length) recorded.cssText ? e.dataset.style = recorded.cssText : delete e.dataset.style;
 		}
 	};
+	// keepStylesOnRedo is for Chromium, which redoes a paste without the styles that were applied afterwards.
+	const keepStylesOnRedo = (rich) => {
+		const styled = () => [...rich.querySelectorAll("[data-style]")];
+		let present = new Set();
+		rich.addEventListener("beforeinput", ({inputType}) => {
+			if (inputType === "historyRedo") present = new Set(styled());
+		});
+		rich.addEventListener("input", ({inputType}) => {
+			if (inputType !== "historyRedo") return;
+			for (const e of styled()) if (!present.has(e) && !e.style.length) e.style.cssText = e.dataset.style;
+		});
+	};
 	const serialize = (rich) => rich.innerHTML.replace(/<[a-z](?:[^>"]|"[^"]*")*>/g, (tag) => {
 		const src = tag.match(/ data-src="([^"]*)"/)?.[1]; // stands for an image's data, which write.js uploads separately
 		return tag.replace(/ ([^\s="]+)="[^"]*"/g, (all, name) => /^(style|data-src|data-cid)$/.test(name) ? "" : name === "src" && src ? ` src="${src}"` : all);
@@ -37,6 +49,9 @@
 		const nextLine = content.lastChild.nodeName === "TABLE" ? "<div><br></div>" : ""; // to continue on
 		const html = content.innerHTML.replace(/ ((<\/\w+>)*)$/, "&nbsp;$1"); // a final space would collapse
 		rich.focus();
+		const {anchorNode} = getSelection();
+		const inEmptyHeading = [...rich.querySelectorAll("h1, h2, h3, h4, h5, h6")].some((h) => h.contains(anchorNode) && !h.textContent);
+		if (inEmptyHeading && content.querySelector("div, li, table")) run("formatBlock", "div"); // or every line would be a heading
 		run("insertHTML", html + nextLine);
 		applyStyles(rich);
 	};
@@ -73,6 +88,7 @@
 		for (const [name, value] of Object.entries({contenteditable: "true", role: "textbox", "aria-multiline": "true", "aria-label": label})) rich.setAttribute(name, value);
 		run("styleWithCSS", false);
 		run("defaultParagraphSeparator", "div");
+		keepStylesOnRedo(rich);
 		const colors = tools.querySelector(".colors"), colorButton = colors.previousElementSibling;
 		const palette = [...colors.querySelectorAll("circle[fill]")].map((e) => getComputedStyle(e).fill);
 		const showColors = (show) => {

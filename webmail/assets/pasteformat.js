@@ -7,6 +7,8 @@
 	const isGray = (color) => Math.max(...color) - Math.min(...color) < 28;
 	const isNearBlack = (color) => isGray(color) && Math.max(...color) < 70;
 	const brightness = ([r, g, b]) => 0.3 * r + 0.59 * g + 0.11 * b;
+	const contrasting = (background) => brightness(background) < 128 ? white : black;
+	const isFaint = (color, background) => Math.abs(brightness(color) - brightness(background)) < 60 && distance(color, background) <= 128;
 
 	// element creates an element with the attributes and styles that have a value.
 	const element = (name, attributes = {}, styles = {}) => {
@@ -30,7 +32,7 @@
 		if (lostPhoneLink && !e.children.length) context.href = "tel:+" + e.textContent.replace(/\D/g, "");
 
 		const background = paint(style.backgroundColor, parent.fill);
-		if (!background) return context;
+		if (!background || e.matches(".EOP")) return context; // Word for the web shades a selected paragraph mark
 		const isPageColor = isNearBlack(background) || distance(background, white) < 16; // browsers copy it along with the text
 		if (e.matches("table, thead, tbody, tfoot, tr, td, th")) context.fill = background;
 		else if (isInline || context.exact) context.highlight = isPageColor && !context.cell ? null : background;
@@ -43,15 +45,16 @@
 		const background = highlight ?? cell?.background;
 		const color = paint(style.color, background);
 		if (!color || tracked) return null;
+		if (background && isFaint(color, background)) return contrasting(background); // an automatic color, or a tint on a dark page
 		if (background) return !highlight && !href && distance(color, cell.color) === 0 ? null : color;
-		if (brightness(color) > (isGray(color) ? 195 : 230) || distance(color, black) === 0) return null;
+		if (brightness(color) > 195 || distance(color, black) === 0) return null;
 		return !exact && (href || isNearBlack(color)) ? null : color;
 	};
 	const fontElement = (context) => {
 		const {style, exact, heading, highlight, script} = context;
 		const color = textColor(context);
 		const size = Math.round(parseFloat(style.fontSize));
-		const needsFont = /mono|courier|consolas|menlo|^"?(symbol|wingdings|webdings)/i.test(style.fontFamily);
+		const needsFont = /mono|courier|consolas|menlo|^"?(wingdings|webdings)/i.test(style.fontFamily);
 		const hasFont = style.fontFamily !== "sans-serif";
 		const keepsSize = exact ? hasFont || size !== 16 : size >= 22 && !heading;
 		return element("font", {color: color && hex(color)}, {
@@ -100,7 +103,7 @@
 	// is typed there or loses its formatting can be read.
 	const cellColors = ({fill}) => {
 		if (!fill || distance(fill, white) === 0) return null;
-		return {background: fill, color: brightness(fill) < 128 ? white : black};
+		return {background: fill, color: contrasting(fill)};
 	};
 
 	window.pasteFormat = {element, inherit, wrappers, blockAttributes, boxStyles, cellColors, hex};

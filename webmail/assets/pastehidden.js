@@ -1,7 +1,7 @@
 // Finds what the source of a paste did not show. It changes nothing, because that would change which rules match.
 "use strict";
 (() => {
-	const {officeValue, paint, distance, white} = pasteSource;
+	const {officeValue, parseColor, paint, distance, white} = pasteSource;
 	const maxColumns = 1000;
 
 	// Comments and tracked deletions in Word, Excel, Word for the web, LibreOffice and Google Docs.
@@ -119,7 +119,8 @@
 				tables.set(e, visibleRows(e, isOffice));
 				for (const {cell, empty} of tables.get(e).flat()) if (!empty) cells.add(cell);
 			}
-			const color = paint(style.backgroundColor, behind.color);
+			const tintsUnknownPage = !behind.color && parseColor(style.backgroundColor)[3] <= 0.25;
+			const color = tintsUnknownPage ? null : paint(style.backgroundColor, behind.color);
 			const hasImage = style.getPropertyValue("--has-image") !== "";
 			const background = color || hasImage ? {color, hasImage} : behind;
 			for (const n of e.matches("details:not([open])") ? e.querySelectorAll(":scope > summary") : e.childNodes) {

@@ -80,7 +80,8 @@
 		const cells = rows.flat();
 		if (!cells.length) return;
 		const hasBorder = Number(e.border) > 0 || "border-bottom" in boxStyles(getComputedStyle(cells[0].cell));
-		const isFrame = cells.length === 1 || e.querySelector("table") && !hasBorder;
+		const isSheet = e.querySelector(":scope > colgroup") !== null; // Excel nests a table in a cell under a drawing
+		const isFrame = cells.length === 1 || e.querySelector("table") && !hasBorder && !isSheet;
 		if (isFrame && !context.exact) return addParagraph(out, e, context);
 		const isCard = rows.length === 1 && !hasBorder && e.querySelector("img") !== null;
 		const exact = context.exact || isCard || e.getAttribute("role") === "presentation";
@@ -118,31 +119,49 @@
 		addChildren(line, e, context);
 		if (!line.hasChildNodes()) return;
 		const li = pasteList.addItem(out, item);
+		if (li && context.style.direction === "rtl") li.parentElement.dir = "rtl";
 		if (li) return li.append(...line.childNodes);
 		if (showsMarker) line.prepend("\u00a0".repeat(2 * (item.level - 1)) + visibleText(item.marker, visible).trim() + " ");
 		addBlock(out, line);
 	};
 	const visibleText = (e, visible) => [...e.childNodes].filter((n) => visible.has(n)).map((n) => n.data ?? visibleText(n, visible)).join("");
 
+	// tagName also recognizes the headings of Word for the web, which are paragraphs with a role.
+	const tagName = (e) => e.matches("p[role=heading]") && /^[1-6]$/.test(e.ariaLevel) ? "h" + e.ariaLevel : e.localName;
 	const addParagraph = (out, e, context) => {
 		const {style, exact} = context;
-		const isHeading = e.matches("h1, h2, h3, h4, h5, h6") && !exact;
+		const isHeading = /^h[1-6]$/.test(tagName(e)) && !exact;
 		const isItem = e.localName === "li" && out.matches("ul, ol");
 		const wordItem = e.matches("p, div") && pasteList.wordItem(e, style);
 		if (wordItem) return addWordItem(out, e, wordItem, context);
-		const name = isHeading || isItem || e.localName === "blockquote" ? e.localName : "div";
+		const name = isHeading || isItem || e.localName === "blockquote" ? tagName(e) : "div";
 		const isIndented = e.localName === "p" && pixels(style.marginLeft) >= 16 && !e.closest("li");
 		const block = element(name, {...blockAttributes(style), value: isItem && e.getAttribute("value")},
 			{"margin-left": isIndented && style.marginLeft, ...exact && boxStyles(style)});
 		addChildren(block, e, {...context, heading: context.heading || isHeading});
 		trimEnd(block);
 		if (block.textContent === "\u00a0" && !block.querySelector("img, table")) block.replaceChildren(element("br")); // Word's empty line
+		if (isItem && out.localName === "ol" && !block.hasChildNodes()) block.append(element("br")); // it uses up a number
 		if (!block.hasChildNodes()) {
 			if (!atLineStart(out)) addBlock(out, element("br"));
 			return;
 		}
 		const isWrapper = name === "div" && !block.hasAttributes() && [...block.childNodes].every((n) => n.matches?.(blocks));
 		for (const n of isWrapper ? [...block.childNodes] : [block]) addBlock(out, n);
+	};
+
+	// hasGap reports whether an inline element's box sets it apart from the text on its "Left" or "Right".
+	const hasGap = (e, style, side) => {
+		const isPadded = pixels(style["padding" + side]) > 2 && !pasteSource.paint(style.backgroundColor);
+		const isBox = style.float !== "none" || style.display === "inline-block" && pixels(style.width) > 2;
+		const isInitial = isBox && /^\p{L}?$/u.test(e.textContent.trim());
+		return pixels(style["margin" + side]) > 2 || isPadded || isBox && !isInitial;
+	};
+	// punctuation returns the text before and after an inline element that stands for how browsers draw it.
+	const punctuation = (e) => {
+		if (e.parentElement.localName !== "mfrac") return {q: ["“", "”"], rt: ["(", ")"], msqrt: ["√(", ")"]}[e.localName] ?? ["", ""];
+		const start = e.previousElementSibling ? "/" : " ";
+		return e.children.length > 1 ? [start + "(", ")"] : [start, ""];
 	};
 
 	const addNode = (out, n, parent) => {
@@ -167,13 +186,15 @@
 		}
 		const inFlexRow = parent.style.display.endsWith("flex") && parent.style.flexDirection === "row" && !n.matches(blocks + ", p");
 		const isColumn = inFlexRow || style.display === "table-cell";
-		const isInline = /^(inline|contents|ruby)/.test(style.display) && n.localName !== "li";
+		const floatsInLine = style.float !== "none" && !n.matches(blocks + ", p");
+		const isInline = (floatsInLine || n.localName === "rt" || /^(inline|contents|ruby)/.test(style.display)) && n.localName !== "li";
 		if (!isColumn && !isInline) return addParagraph(out, n, context);
-		if (isColumn || pixels(style.marginLeft) > 2) addText(out, " ", parent);
-		if (n.localName === "q") addText(out, "“", context);
+		const [before, after] = punctuation(n);
+		if (isColumn || hasGap(n, style, "Left")) addText(out, " ", parent);
+		if (before) addText(out, before, context);
 		addChildren(out, n, context);
-		if (n.localName === "q") addText(out, "”", context);
-		if (isColumn || pixels(style.marginRight) > 2) addText(out, " ", parent);
+		if (after) addText(out, after, context);
+		if (isColumn || hasGap(n, style, "Right")) addText(out, " ", parent);
 	};
 	const addChildren = (out, e, context) => {
 		for (const n of e.childNodes) addNode(out, n, context);
@@ -189,6 +210,7 @@
 	// convert returns an element with the content, and whether hidden text was left out. The img elements have no
 	// source yet, and are listed in images as {img, src}. With exact, fonts and layout are kept.
 	const convert = (html, {exact}) => pasteSource.withStyles(html, (root, isOffice) => {
+		pasteSymbol.convert(root);
 		const paste = {...pasteHidden.find(root, isOffice), images: []};
 		const hadHidden = hasHiddenText(root, paste.visible);
 		const content = element("div");

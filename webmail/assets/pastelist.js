@@ -30,7 +30,7 @@
 	const parseMarker = (marker, previous) => {
 		const text = marker.textContent.trim();
 		const label = text.match(/^\(?(\d{1,9}|[a-z]+)[.)]$/i)?.[1] ?? text.match(/^\d{1,9}$/)?.[0];
-		if (!label) return /^([^\p{N}\p{Lo}A-Z☐☑☒])?$/u.test(text) ? {type: ""} : undefined; // symbol fonts use letters as bullets
+		if (!label) return /^([^\p{N}\p{Lo}A-Z☐☑☒✗])?$/u.test(text) ? {type: ""} : undefined; // symbol fonts use letters as bullets
 		if (!isNaN(label)) return {type: "1", value: Number(label)};
 		const lower = label.toLowerCase();
 		const letter = {type: label === lower ? "a" : "A", value: lower.charCodeAt(0) - 96};
@@ -46,6 +46,10 @@
 	// addItem appends an empty item to the list at the end of parent, or to a new list, and returns it.
 	// It returns nothing if the marker has to remain text.
 	const addItem = (parent, {level, marker}) => {
+		// Word copies the levels that have the default indent as real lists.
+		for (let depth = 1; depth < level && !lastList(parent) && parent.lastChild?.lastChild?.localName === "li"; depth++) {
+			parent = parent.lastChild.lastChild;
+		}
 		while (lastItems.get(lastList(parent))?.level < level) parent = parent.lastChild.lastChild;
 		let list = lastList(parent);
 		const previous = lastItems.get(list);

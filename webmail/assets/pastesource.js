@@ -12,7 +12,7 @@
 	// None of these attributes and properties can load a resource or run code.
 	const attributes = words(`align alt bgcolor border cellpadding cellspacing class color colspan dir face height hidden id lang open
 		popover reversed role rowspan size span start text type valign value width`);
-	const propertyGroups = words("color direction display flex font height left line margin max opacity overflow padding position scale text top transform vertical visibility white width");
+	const propertyGroups = words("color direction display flex float font height left line margin max opacity overflow padding position scale text top transform vertical visibility white width");
 	const otherProperties = words("alignment-baseline background-color baseline-shift baseline-source clip content-visibility list-style-type");
 	const isSafe = (name) => name.startsWith("--") || propertyGroups.has(name.split("-")[0]) || otherProperties.has(name) ||
 		name.startsWith("border-") && !name.startsWith("border-image");
@@ -23,6 +23,8 @@
 	const defaults = `@layer defaults {
 		* { --mso-list: initial; --has-image: initial; --text-line-through: initial }
 		[data-list-marker] { --mso-list: Ignore }
+		msup > :last-child { vertical-align: super }
+		msub > :last-child { vertical-align: sub }
 	}`;
 
 	const restrictStyle = (style) => {
@@ -53,14 +55,16 @@
 	// controlText returns the text that a form control shows, or undefined for other elements.
 	const controlText = (e) => {
 		if (e.localName === "select") return e.selectedOptions?.[0]?.text ?? "";
+		if (e.matches("li[role=checkbox] > img:first-child")) return e.parentElement.ariaChecked === "true" ? "☑" : "☐"; // Google Docs
 		if (e.localName !== "input") return;
 		if (e.type === "checkbox" || e.type === "radio") return e.checked ? "☑ " : "☐ ";
 		return e.type === "hidden" || e.type === "password" ? "" : e.value;
 	};
 
 	const copyElement = (e) => {
-		const name = {svg: "img", canvas: "img", "v:imagedata": "img", input: "span", select: "span", form: "div", textarea: "pre"}[e.localName] ?? e.localName;
-		const copy = document.createElement(/^[a-z][\w:-]*$/.test(name) ? name : "span");
+		const name = {svg: "img", canvas: "img", "v:imagedata": "img", form: "div", textarea: "pre"}[e.localName] ?? e.localName;
+		const isControl = controlText(e) !== undefined;
+		const copy = document.createElement(!isControl && /^[a-z][\w:-]*$/.test(name) ? name : "span");
 		for (const {name, value} of e.attributes) {
 			if (attributes.has(name) || /^(data|aria)-[\w-]+$/.test(name)) copy.setAttribute(name, value);
 		}
@@ -99,11 +103,15 @@
 		return copy;
 	};
 
+	// Excel marks only the inside of its table as copied. Without the table, the parser would drop the rows and cells.
+	const restoreTable = (html) => html.replace(/<(table|colgroup|col|thead|tbody|tr|td|th)[\s>]/i,
+		(tag, name) => name.toLowerCase() === "table" ? tag : "<table>" + tag);
+
 	// withStyles calls use with the copy's root element, and whether it comes from an office suite. In the copy,
 	// URLs are in data-href and data-src. It throws a RangeError if the document exceeds the limits.
 	const withStyles = (html, use) => {
 		if (html.length > maxSource) throw new RangeError("too long");
-		const page = new DOMParser().parseFromString(html.replace(/\0+$/, ""), "text/html");
+		const page = new DOMParser().parseFromString(restoreTable(html).replace(/\0+$/, ""), "text/html");
 		if (page.querySelectorAll("*").length > maxElements) throw new RangeError("too many elements");
 		const isOffice = page.querySelector("meta[content^='Word.'], meta[content^='Excel.'], meta[content^=LibreOffice], .MsoNormal, td[class^=xl]") !== null;
 		for (const e of page.querySelectorAll("body > * .Apple-converted-space")) { // WebKit makes spaces next to tags non-breaking
@@ -148,5 +156,5 @@
 	};
 	const distance = (a, b) => Math.max(...a.map((c, i) => Math.abs(c - b[i])));
 
-	window.pasteSource = {withStyles, officeValue, paint, distance, white};
+	window.pasteSource = {withStyles, officeValue, parseColor, paint, distance, white};
 })();

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,7 +33,9 @@ func (c *demoCmd) runCluster(ctx context.Context, io stdio, dir string) (err err
 		return err
 	}
 	defer func() { err = errors.Join(err, remote.close()) }()
-	cluster, err := newDemoCluster(dir, remote.address())
+	offset, claim := claimDemoPorts()
+	defer claim.Close()
+	cluster, err := newDemoCluster(dir, remote.address(), offset)
 	if err != nil {
 		return err
 	}
@@ -86,8 +89,20 @@ func (c *demoCmd) printClusterGuide(w io.Writer, cluster demoCluster) {
 // A demoCluster is the nodes of covey demo --nodes 3, in order.
 type demoCluster []*demoNode
 
+// claimDemoPorts returns a port offset that no other cluster demo uses while the claim is open. Probing
+// is not enough, because the ports of a node are free before it starts and while it is down.
+func claimDemoPorts() (offset int, claim io.Closer) {
+	const step = 200 // keeps the ports of all services apart
+	for offset := demoOffset; offset < demoOffset+4*step; offset += step {
+		if conn, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", offset)); err == nil {
+			return offset, conn
+		}
+	}
+	return demoOffset, io.NopCloser(nil)
+}
+
 // newDemoCluster prepares dir and chooses the addresses. It starts nothing.
-func newDemoCluster(dir, smarthost string) (demoCluster, error) {
+func newDemoCluster(dir, smarthost string, offset int) (demoCluster, error) {
 	secretFile := filepath.Join(dir, "cluster.secret")
 	if err := ensureDemoSecret(secretFile); err != nil {
 		return nil, err
@@ -96,7 +111,7 @@ func newDemoCluster(dir, smarthost string) (demoCluster, error) {
 	var peers []string
 	taken := make(map[string]bool)
 	for number := 1; number <= demoNodes; number++ {
-		n, err := newDemoNode(dir, number, taken)
+		n, err := newDemoNode(dir, number, offset, taken)
 		if err != nil {
 			return nil, err
 		}

@@ -31,8 +31,8 @@ func demoNodeDir(dir string, number int) string {
 	return filepath.Join(dir, fmt.Sprint("node", number))
 }
 
-// newDemoNode gives node 1 the ports of the single demo, and adds 1,000 for each further node.
-func newDemoNode(dir string, number int, taken map[string]bool) (*demoNode, error) {
+// newDemoNode gives node 1 the standard ports plus offset, and adds 1,000 for each further node.
+func newDemoNode(dir string, number, offset int, taken map[string]bool) (*demoNode, error) {
 	child := newChildNode(demoNodeDir(dir, number), []string{
 		fmt.Sprintf("COVEY_NODE_HOSTNAME=node%d.%s", number, demoDomain),
 		"COVEY_NODE_DROP=", // the host's mail belongs to a real node
@@ -40,7 +40,7 @@ func newDemoNode(dir string, number int, taken map[string]bool) (*demoNode, erro
 	ports := childPorts()
 	ports["http"] = 8080
 	ports["console"] = 9926
-	offset := demoOffset + 1000*(number-1)
+	offset += 1000 * (number - 1)
 	for service, port := range ports {
 		if err := child.listen(service, fmt.Sprint("127.0.0.1:", port+offset), taken); err != nil {
 			return nil, err

@@ -145,7 +145,12 @@ func (s *demoSession) finish(ctx context.Context) {
 		fmt.Fprintf(s.screen, "Total: %d acknowledged. Too few nodes are up to read them again.\n", count.Acknowledged)
 		return
 	}
-	count, err := s.trickle.Read(ctx, s.cluster.servers()[0])
+	var err error
+	for _, server := range s.cluster.servers() { // a process may be frozen
+		if count, err = s.trickle.Read(ctx, server); err == nil {
+			break
+		}
+	}
 	if err != nil {
 		fmt.Fprintf(s.screen, "Total: %d acknowledged. They could not be read again: %v\n", count.Acknowledged, err)
 		return

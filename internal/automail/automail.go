@@ -3,11 +3,13 @@ package automail
 
 import (
 	"bytes"
+	"mime"
 	"net/mail"
 	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/compose"
 	"github.com/covey-mail/covey/internal/i18n"
 )
@@ -51,6 +53,9 @@ func (m Message) from() string {
 	from := mail.Address{Name: m.Language.T(m.FromName), Address: m.From}
 	if m.Language == nil { // users' filters may match the English name without quotes
 		return from.Name + " <" + from.Address + ">"
+	}
+	if !charset.IsASCII(from.Name) { // Q would need two encoded words, between which some clients show a space
+		return mime.BEncoding.Encode("utf-8", from.Name) + " <" + from.Address + ">"
 	}
 	return from.String()
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
 	"github.com/covey-mail/covey/mailbox"
@@ -170,6 +171,12 @@ func TestLoginsOfOlderNodes(t *testing.T) {
 
 // A list is quick to come over a slow line: most of all the first one, with the files of the page.
 func TestPagesAreSmall(t *testing.T) {
+	for _, lang := range i18n.All() {
+		t.Run(lang.Tag(), func(t *testing.T) { checkPageSize(t, lang) })
+	}
+}
+
+func checkPageSize(t *testing.T, lang *i18n.Language) {
 	s := newSite(t)
 	for i := range 2 * pageRows {
 		s.keep("INBOX", fmt.Sprintf("From: Person %x of the office <person%[1]d@department%[1]d.example.net>\nTo: alice@example.org\nSubject: Re: Figures for the report number %[2]x that the board has asked for\n"+
@@ -180,6 +187,7 @@ func TestPagesAreSmall(t *testing.T) {
 		t.Helper()
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "https://mail.example.org"+path, http.NoBody)
 		r.Header.Set("Accept-Encoding", "gzip")
+		r.Header.Set("Accept-Language", lang.Tag())
 		r.AddCookie(s.cookie)
 		w := httptest.NewRecorder()
 		s.http.Handler().ServeHTTP(w, r)

@@ -142,14 +142,14 @@ func startOfURL(word string) int {
 }
 
 // cutSentence removes the Chinese, Japanese or Korean text that follows a URL or a domain without a
-// space. A path can mix scripts, so it ends only at the scripts in which particles are written.
+// space. A path can mix scripts, so it is left to wordLength.
 func cutSentence(url string) string {
 	var previous rune
 	inPath, hasDot := false, false
 	for i, r := range url {
 		followsASCII := previous < utf8.RuneSelf && (unicode.IsLetter(previous) || unicode.IsDigit(previous))
 		changesScript := hasDot && followsASCII && isCJK(r)
-		if changesScript && (!inPath || unicode.In(r, unicode.Hiragana, unicode.Hangul)) {
+		if changesScript && !inPath {
 			return url[:i]
 		}
 		hasDot = hasDot || r == '.' && !strings.HasSuffix(url[:i], "www")

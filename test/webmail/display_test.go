@@ -326,6 +326,9 @@ func TestLooks(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, sample := range samples {
+		if sample.IsDir() {
+			continue
+		}
 		b, err := os.ReadFile("testdata/" + sample.Name())
 		if err != nil {
 			t.Fatal(err)

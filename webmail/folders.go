@@ -117,17 +117,25 @@ func rankFolders(all []mailbox.Folder) []rankedFolder {
 func sidebarFolders(lang *i18n.Language, all []mailbox.Folder, here string) []folder {
 	order := rankFolders(all)
 	list := make([]folder, len(order))
+	taken := make(map[string]bool) // labels that are also the names of folders, as after an import
+	for _, p := range specialFolders {
+		label := lang.T(p.label)
+		taken[label] = lang != nil && label != p.name && hasFolder(all, label)
+	}
 	for i, f := range order {
 		entry := folder{
 			Name: f.Name, Label: f.Name[strings.LastIndexByte(f.Name, '/')+1:], Icon: "folder", URL: "/?folder=" + url.QueryEscape(f.Name),
 			Depth: min(strings.Count(f.Name, "/"), 4), Count: f.Unseen, Here: f.Name == here, NoMail: f.NoSelect,
 		}
 		entry.path = labelOf(lang, f.Name)
+		if top, _, _ := strings.Cut(entry.path, "/"); taken[top] {
+			entry.path = f.Name
+		}
 		if p := specialIndex(f.Folder); p < len(specialFolders) {
 			entry.Icon, entry.Depth = specialFolders[p].icon, 0
 			if f.Name == specialFolders[p].name {
 				entry.Label = lang.T(specialFolders[p].label)
-				if lang != nil && entry.Label != f.Name && hasFolder(all, entry.Label) { // as after an import
+				if taken[entry.Label] {
 					entry.Label += " (" + f.Name + ")"
 				}
 			}

@@ -183,7 +183,7 @@ func (f folder) FullLabel() string {
 func filterFolders(list []folder, text string) (matches []folder) {
 	text = textclean.Fold(strings.TrimSpace(text))
 	for _, f := range list {
-		if strings.Contains(textclean.Fold(f.Name), text) || strings.Contains(textclean.Fold(f.Label), text) {
+		if strings.Contains(textclean.Fold(f.Name), text) || strings.Contains(textclean.Fold(f.path), text) {
 			matches = append(matches, f)
 		}
 	}

@@ -108,6 +108,7 @@ func Split(text string) (list []string) {
 		from = to + width
 		sawAt, comment = false, false
 	}
+	sawDot := false // after the last @
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '\\' && quoted:
@@ -122,11 +123,13 @@ func Split(text string) (list []string) {
 		case !bracket && (c == ',' || c == ';' || c == '\n'):
 			cut(i)
 		case c == '@':
-			sawAt = true
+			sawAt, sawDot = true, false
+		case c == '.':
+			sawDot = true
 		case c == '(' || c == ')':
 			comment = c == '('
 		case sawAt && !bracket && !comment:
-			if r, _ := utf8.DecodeRuneInString(text[i:]); strings.ContainsRune("，、；", r) && text[i-1] < utf8.RuneSelf { // not in a name such as 山田@営業、東京
+			if r, _ := utf8.DecodeRuneInString(text[i:]); strings.ContainsRune("，、；", r) && (sawDot || text[i-1] < utf8.RuneSelf) { // not in a name such as 山田@営業、東京
 				cut(i)
 			}
 		}

@@ -99,13 +99,13 @@
 		const whiteTexts = [];
 		let isLightPage = isOffice;
 
-		const visitText = (node, style, {color: background, hasImage}) => {
+		const visitText = (node, style, {color: background, hasImage, tint}) => {
 			if (!node.data.trim()) return visible.add(node);
 			if (hidesText(style)) return;
 			if (hasImage) return visible.add(node);
 			const color = paint(style.color, background);
 			if (!color) return;
-			if (distance(color, background ?? white) > 8) visible.add(node);
+			if (distance(color, background ?? tint ?? white) > 8) visible.add(node);
 			else if (!background) whiteTexts.push(node);
 			isLightPage ||= !background && Math.max(...color) < 100;
 		};
@@ -122,7 +122,8 @@
 			const tintsUnknownPage = !behind.color && parseColor(style.backgroundColor)[3] <= 0.25;
 			const color = tintsUnknownPage ? null : paint(style.backgroundColor, behind.color);
 			const hasImage = style.getPropertyValue("--has-image") !== "";
-			const background = color || hasImage ? {color, hasImage} : behind;
+			const tint = tintsUnknownPage && paint(style.backgroundColor) || behind.tint; // as it looks on a light page
+			const background = color || hasImage ? {color, hasImage} : {...behind, tint};
 			for (const n of e.matches("details:not([open])") ? e.querySelectorAll(":scope > summary") : e.childNodes) {
 				n instanceof Text ? visitText(n, style, background) : visit(n, background);
 			}

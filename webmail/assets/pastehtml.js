@@ -159,9 +159,10 @@
 	};
 	// punctuation returns the text before and after an inline element that stands for how browsers draw it.
 	const punctuation = (e) => {
-		if (e.parentElement.localName !== "mfrac") return {q: ["“", "”"], rt: ["(", ")"], msqrt: ["√(", ")"]}[e.localName] ?? ["", ""];
+		const [open, close] = {q: ["“", "”"], rt: ["(", ")"], msqrt: ["√(", ")"]}[e.localName] ?? ["", ""];
+		if (e.parentElement.localName !== "mfrac") return [open, close];
 		const start = e.previousElementSibling ? "/" : " ";
-		return e.children.length > 1 ? [start + "(", ")"] : [start, ""];
+		return e.children.length > 1 ? [start + "(" + open, close + ")"] : [start + open, close];
 	};
 
 	const addNode = (out, n, parent) => {

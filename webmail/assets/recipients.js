@@ -24,7 +24,7 @@
 			else if (c === "<" || c === ">") bracket = c === "<";
 			else if (c === "(" || c === ")") comment = c === "(";
 			else if (c === "@") sawAt = true;
-			const separates = /[,;\n]/.test(c) || sawAt && !comment && /[，、；]/.test(c) && items.at(-1).at(-1) < "\x80";
+			const separates = /[,;\n]/.test(c) || sawAt && !comment && /[，、；]/.test(c) && /\.|[ -~]$/.test(items.at(-1).split("@").at(-1));
 			if (separates && !quoted && !bracket) {
 				items.push(c === "," ? "," : "");
 				sawAt = comment = false;

@@ -73,17 +73,20 @@ func linkText(w *bufio.Writer, text, prefix string) {
 // wordLength also ends a word at a Japanese or Korean particle, which no space separates from an address.
 func wordLength(text string) int {
 	isASCII := func(r rune) bool { return r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r)) }
-	isParticle := func(r rune) bool { return r > unicode.MaxASCII && unicode.In(r, unicode.Hiragana, unicode.Hangul) }
+	isParticle := func(r rune) bool {
+		return r > unicode.MaxASCII && (unicode.Is(unicode.Hiragana, r) || strings.ContainsRune("에로으을를은는이가의와과입", r))
+	}
 	var last rune
-	inPath := false
+	inPath, cjkPath := false, false
 	for i, r := range text {
-		follows := isParticle(r) && isASCII(last) || last == '/' && r == 'を'
-		precedes := isParticle(last) && isASCII(r) && !inPath
+		follows := isParticle(r) && isASCII(last) && !cjkPath || last == '/' && r == 'を'
+		precedes := isParticle(last) && isASCII(r) && unicode.IsLetter(r) && !inPath
 		if endsWord(r) || follows || precedes {
 			return i
 		}
 		last = r
 		inPath = inPath || r == '/'
+		cjkPath = cjkPath || inPath && isCJK(r)
 	}
 	return len(text)
 }
@@ -153,7 +156,7 @@ func cutSentence(url string) string {
 			return url[:i]
 		}
 		hasDot = hasDot || r == '.' && !strings.HasSuffix(url[:i], "www")
-		inPath = inPath || hasDot && r == '/'
+		inPath = inPath || hasDot && strings.ContainsRune("/?#", r)
 		previous = r
 	}
 	return url
@@ -191,7 +194,7 @@ func linkAddress(w *bufio.Writer, s, prefix string) {
 	local, domain, ok := strings.Cut(address, "@")
 	domain = cutSentence(domain)
 	sentence := strings.TrimRightFunc(local, func(r rune) bool { return !isCJK(r) })
-	if sentence != local && !strings.ContainsFunc(domain, isCJK) {
+	if sentence != local && unicode.IsLetter(rune(local[len(sentence)])) && !strings.ContainsFunc(domain, isCJK) {
 		start += len(sentence)
 		local = local[len(sentence):]
 	}

@@ -22,6 +22,7 @@ type invitation struct {
 	Start      time.Time // zero if Day is used instead
 	Day        string    // formatted dates of an all-day event, or a time without a zone
 	Zone       string    // name of an unrecognized time zone
+	NoStart    bool      // the event needs a start, but it is missing or unreadable
 	Duration   string
 	Recurrence string
 	Where      string
@@ -93,6 +94,9 @@ func eventDetails(lang *i18n.Language, e *calendar.Event) template.HTML {
 	return template.HTML(text.String()) // already escaped by package display
 }
 
+// methodsWithoutStart lists the iTIP methods that need no DTSTART (RFC 5546 section 3.2).
+var methodsWithoutStart = []string{"CANCEL", "REPLY", "REFRESH", "DECLINECOUNTER"}
+
 func eventCard(lang *i18n.Language, e *calendar.Event, a attachment) invitation {
 	c := invitation{
 		Kind: eventKind(lang, e), Summary: textclean.Line(e.Summary, maxSubject), Where: textclean.Line(e.Location, maxSubject), Organizer: personOf(e.Organizer), File: a,
@@ -111,6 +115,7 @@ func eventCard(lang *i18n.Language, e *calendar.Event, a attachment) invitation 
 	}
 	switch {
 	case e.Start.IsZero():
+		c.NoStart = !slices.Contains(methodsWithoutStart, e.Method)
 	case e.Days:
 		if c.Day = lang.Date(e.Start, i18n.LongDate); e.End.After(e.Start) {
 			c.Day += " – " + lang.Date(e.End, i18n.LongDate)

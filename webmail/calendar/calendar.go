@@ -8,7 +8,7 @@
 // Covey has its own parser instead of a library such as go-ical because invitations are untrusted
 // and often malformed. This one skips lines that it cannot parse, limits every count and length,
 // and resolves Windows zone names and VTIMEZONE rules. It also keeps the original properties, which
-// a reply must repeat exactly.
+// a reply must repeat exactly. The syntax is read by package internal/ical.
 //
 // Limits: the first 1 MiB of a file, 50 events, 20 time zones and 500 guests per event. A property
 // value is limited to 4 KiB and a parameter value to 400 bytes.
@@ -20,18 +20,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/charset"
-	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/internal/ical"
 )
 
 const (
 	maxFile   = 1 << 20
 	maxEvents = 50
 	maxZones  = 20
-	maxGuests = 500 // generous, because the user may be anywhere in the list
-	maxValue  = 4 << 10
-	maxParam  = 400
-	maxLine   = 2 * maxValue
+	maxGuests = 500  // generous, because the user may be anywhere in the list
 	maxUID    = 1000 // bytes; a longer UID is dropped, since a truncated one matches nothing
 	maxDepth  = 10   // nesting of components
 )
@@ -49,6 +45,7 @@ type Event struct {
 
 	// Start and End give the time of the event. End is zero if it is not specified. Days is true
 	// for an all-day event; both times are then midnight UTC, and End is the last day, inclusive.
+	// Both are zero if the start is missing or cannot be read.
 	Start, End time.Time
 	Days       bool
 	Floating   bool   // the times are wall-clock times without a known zone, stored as UTC
@@ -98,8 +95,8 @@ func (e *Event) Overtakes(old *Event) bool {
 type File struct {
 	Events []Event
 
-	sources []source         // parallel to Events
-	zones   map[string]*zone // by name
+	sources []source   // parallel to Events
+	zones   ical.Zones // by name
 }
 
 // Parse reads an iCalendar file in the given charset, by default UTF-8 (RFC 5545 section 3.1.4).
@@ -109,9 +106,9 @@ func Parse(r io.Reader, set string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := parser{zones: make(map[string]*zone)}
-	for line := range lines(strings.TrimPrefix(string(b), "\ufeff")) {
-		p.line(textclean.Truncate(printable(charset.Text(line, set)), maxLine)) // decode after unfolding: some senders fold inside a character
+	p := parser{zones: make(ical.Zones)}
+	for prop := range ical.Properties(string(b), set) {
+		p.line(prop)
 	}
 	f := &File{zones: p.zones}
 	for i := range p.events {
@@ -123,103 +120,16 @@ func Parse(r io.Reader, set string) (*File, error) {
 	return f, nil
 }
 
-// lines yields the unfolded lines of a text (RFC 5545 section 3.1). They may be slightly longer
-// than maxLine.
-func lines(text string) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		var unfolded strings.Builder
-		for line := range strings.SplitSeq(text, "\n") {
-			if line != "" && (line[0] == ' ' || line[0] == '\t') {
-				if unfolded.Len() < maxLine {
-					unfolded.WriteString(strings.TrimSuffix(line[1:], "\r"))
-				}
-				continue
-			}
-			if unfolded.Len() > 0 && !yield(unfolded.String()) {
-				return
-			}
-			unfolded.Reset()
-			unfolded.WriteString(strings.TrimSuffix(line, "\r"))
-		}
-		if unfolded.Len() > 0 {
-			yield(unfolded.String())
-		}
-	}
-}
-
-// printable removes control characters other than tab.
-func printable(line string) string {
-	return strings.Map(func(c rune) rune {
-		if c < ' ' && c != '\t' || c == 0x7f {
-			return -1
-		}
-		return c
-	}, line)
-}
-
-// A property is a content line: a name, parameters and a value.
-type property struct {
-	name   string            // in uppercase
-	params map[string]string // without quotes
-	value  string
-}
-
-// parseLine parses a content line (RFC 5545 section 3.1). A malformed line yields an empty name.
-func parseLine(line string) property {
-	p := property{params: make(map[string]string)}
-	i := strings.IndexAny(line, ";:")
-	if i < 0 {
-		return property{}
-	}
-	p.name = strings.ToUpper(line[:i])
-	for line[i] == ';' {
-		name, rest, _ := strings.Cut(line[i+1:], "=")
-		if i = paramEnd(rest); i < 0 {
-			return property{}
-		}
-		p.params[strings.ToUpper(name)] = textclean.Truncate(strings.ReplaceAll(rest[:i], `"`, ""), maxParam)
-		line = rest
-	}
-	p.value = textclean.Truncate(line[i+1:], maxValue)
-	return p
-}
-
-// paramEnd returns the offset at which a parameter value ends, or -1. The value may be a
-// comma-separated list whose elements are quoted.
-func paramEnd(s string) int {
-	quoted := false
-	for i := range len(s) {
-		switch c := s[i]; {
-		case c == '"' && (quoted || i == 0 || s[i-1] == ','):
-			quoted = !quoted
-		case !quoted && (c == ';' || c == ':'):
-			return i
-		}
-	}
-	return -1
-}
-
-// text unescapes a TEXT value (RFC 5545 section 3.3.11).
-func text(s string) string {
-	return strings.TrimSpace(textEscapes.Replace(s))
-}
-
-var (
-	textEscapes = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\N`, "\n", `\,`, ",", `\;`, ";")
-	nameEscapes = strings.NewReplacer("^^", "^", "^'", `"`, "^n", " ", `\,`, ",") // RFC 6868, plus a common nonstandard escape
-)
-
 // person parses an ORGANIZER or ATTENDEE property.
-func (p property) person() Person {
-	name := nameEscapes.Replace(p.params["CN"])
-	person := Person{Name: strings.TrimSpace(name), Answer: strings.ToUpper(p.params["PARTSTAT"])}
-	if scheme, rest, ok := strings.Cut(p.value, ":"); ok && strings.EqualFold(scheme, "mailto") {
+func person(p ical.Property) Person {
+	person := Person{Name: p.CommonName(), Answer: strings.ToUpper(p.Params["PARTSTAT"])}
+	if scheme, rest, ok := strings.Cut(p.Value, ":"); ok && strings.EqualFold(scheme, "mailto") {
 		person.Address = strings.TrimSpace(rest)
 		if plain, err := url.PathUnescape(person.Address); err == nil { // RFC 6068 section 2 allows ann%40example.org
-			person.Address = strings.TrimSpace(printable(plain))
+			person.Address = strings.TrimSpace(ical.Printable(plain))
 		}
-	} else if person.Address = p.params["EMAIL"]; person.Address == "" && strings.Contains(p.value, "@") && !ok {
-		person.Address = p.value
+	} else if person.Address = p.Params["EMAIL"]; person.Address == "" && strings.Contains(p.Value, "@") && !ok {
+		person.Address = p.Value
 	}
 	return person
 }

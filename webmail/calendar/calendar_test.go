@@ -7,6 +7,8 @@ import (
 	_ "time/tzdata" // this host may have no names of time zones
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/covey-mail/covey/internal/ical"
 )
 
 // event returns a file with one event of these lines, and what it says of Berlin as Outlook does.
@@ -108,11 +110,6 @@ func TestNamedZone(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	for outlook, name := range windowsZones {
-		if loadZone(name) == nil {
-			t.Errorf("%s: there is no %s", outlook, name)
-		}
-	}
 }
 
 // What an organizer sends later counts, and nothing that others send.
@@ -148,34 +145,13 @@ func TestOvertakes(t *testing.T) {
 	}
 }
 
-func TestZoneRules(t *testing.T) {
-	of := func(start, rrule string) *rule {
-		r := &rule{props: properties{"DTSTART": {value: start}, "RRULE": {value: rrule}}}
-		r.read()
-		return r
-	}
-	for _, tt := range []struct {
-		rule *rule
-		want string
-	}{
-		{of("20070311T020000", "FREQ=YEARLY;BYMONTH=3;BYDAY=2SU"), "2026-03-08 02:00"},
-		{of("20071104T020000", "FREQ=YEARLY;BYMONTH=11;BYDAY=1SU"), "2026-11-01 02:00"},
-		{of("20070311T020000", "FREQ=YEARLY;BYMONTH=3;BYMONTHDAY=8,9,10,11,12,13,14;BYDAY=SU"), "2026-03-08 02:00"},
-		{of("20070930T024500", "FREQ=YEARLY;BYMONTH=9;BYDAY=-1SU"), "2026-09-27 02:45"},
-	} {
-		if got := tt.rule.in(2026); !got.Equal(at(tt.want)) {
-			t.Errorf("%+v is %s in 2026, want %s", tt.rule, got, tt.want)
-		}
-	}
-}
-
 func TestLimits(t *testing.T) {
 	many := "BEGIN:VCALENDAR\n" + strings.Repeat("BEGIN:VEVENT\nSUMMARY:x\n"+strings.Repeat("ATTENDEE:mailto:a@b\n", 600)+"END:VEVENT\n", 60)
 	if got := parse(t, many).Events; len(got) != maxEvents || len(got[0].Guests) != maxGuests {
 		t.Errorf("%d events", len(got))
 	}
 	long := event("SUMMARY:" + strings.Repeat("é\r\n ", 100_000))
-	if got := parse(t, long).Events; len(got) != 1 || len(got[0].Summary) > maxValue || strings.Trim(got[0].Summary, "é") != "" {
+	if got := parse(t, long).Events; len(got) != 1 || len(got[0].Summary) > ical.MaxValue || strings.Trim(got[0].Summary, "é") != "" {
 		t.Errorf("a long summary: %d events", len(got))
 	}
 	if got := parse(t, event("UID:"+strings.Repeat("x", maxUID+1))).Events; got[0].UID != "" {
@@ -193,7 +169,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("%d events", len(events))
 		}
 		for _, e := range events {
-			if !e.End.IsZero() && e.End.Before(e.Start) || len(e.Summary) > maxValue || len(e.Guests) > maxGuests {
+			if !e.End.IsZero() && e.End.Before(e.Start) || len(e.Summary) > ical.MaxValue || len(e.Guests) > maxGuests {
 				t.Errorf("%+v", e)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/covey-mail/covey/internal/ical"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
@@ -20,7 +21,6 @@ type Reply struct {
 // The properties and parameters that a reply copies from the invitation, in this order.
 var (
 	eventProperties = []string{"UID", "SEQUENCE", "RECURRENCE-ID", "DTSTART", "DTEND", "DURATION", "SUMMARY", "ORGANIZER", allDay}
-	ruleProperties  = []string{"DTSTART", "TZOFFSETFROM", "TZOFFSETTO", "RRULE", "RDATE"}
 	replyParams     = []string{"VALUE", "TZID", "CUTYPE", "ROLE", "PARTSTAT", "EMAIL", "CN"}
 )
 
@@ -44,12 +44,12 @@ func (f *File) Reply(r Reply) string {
 		for _, name := range eventProperties {
 			if p, ok := src.props[name]; ok {
 				events.property(p)
-				zones = append(zones, text(p.params["TZID"]))
+				zones = append(zones, ical.Text(p.Params["TZID"]))
 			}
 		}
 		guest := src.guests[at]
-		guest.params = maps.Clone(guest.params)
-		guest.params["PARTSTAT"] = r.Answer
+		guest.Params = maps.Clone(guest.Params)
+		guest.Params["PARTSTAT"] = r.Answer
 		events.property(guest)
 		events.line("END:VEVENT")
 	}
@@ -59,7 +59,7 @@ func (f *File) Reply(r Reply) string {
 	w.line("METHOD:REPLY")
 	slices.Sort(zones)
 	for _, name := range slices.Compact(zones) {
-		if z := f.zones[name]; name != "" && z != nil && len(z.rules) > 0 {
+		if z := f.zones[name]; name != "" && z != nil && len(z.Rules) > 0 {
 			w.zone(z)
 		}
 	}
@@ -74,32 +74,30 @@ type writer struct{ strings.Builder }
 func (w *writer) line(s string) { textclean.WriteFolded(&w.Builder, s) }
 
 // property writes a property with those of its parameters that are in replyParams.
-func (w *writer) property(p property) {
-	line := p.name
+func (w *writer) property(p ical.Property) {
+	line := p.Name
 	for _, name := range replyParams {
-		value := p.params[name]
+		value := p.Params[name]
 		if value == "" {
 			continue
 		}
-		if strings.ContainsAny(value, ",;:") { // parseLine has removed any quotes
+		if strings.ContainsAny(value, ",;:") { // package ical has removed any quotes
 			value = `"` + value + `"`
 		}
 		line += ";" + name + "=" + value
 	}
-	w.line(line + ":" + p.value)
+	w.line(line + ":" + p.Value)
 }
 
-func (w *writer) zone(z *zone) {
+func (w *writer) zone(z *ical.Zone) {
 	w.line("BEGIN:VTIMEZONE")
-	w.line("TZID:" + z.id)
-	for _, r := range z.rules {
-		w.line("BEGIN:" + r.kind)
-		for _, name := range ruleProperties {
-			if p, ok := r.props[name]; ok {
-				w.property(p)
-			}
+	w.line("TZID:" + z.ID)
+	for _, r := range z.Rules {
+		w.line("BEGIN:" + r.Kind)
+		for _, p := range r.Properties() {
+			w.property(p)
 		}
-		w.line("END:" + r.kind)
+		w.line("END:" + r.Kind)
 	}
 	w.line("END:VTIMEZONE")
 }

@@ -80,6 +80,7 @@ func TestReplyToSome(t *testing.T) {
 // What is written is read as it was meant, whatever the invitation has.
 func FuzzReply(f *testing.F) {
 	f.Add(outlook)
+	f.Add(event("UID:1", "ATTENDEE:mailto:a@b", "SUMMARY;ENCODING=QUOTED-PRINTABLE:=C3=A4=0D=0AUID:2", "DTSTART;TZID=a:b:2027-05-04T10:00"))
 	f.Add(event("UID:1", "SUMMARY:"+strings.Repeat("é", 200), "ATTENDEE;CN=\"a;b\":mailto:a@b", "DTSTART;TZID=Romance Standard Time:20260303T090000", "DURATION:P1D"))
 	f.Add("BEGIN:VCALENDAR\nMETHOD:REQUEST\nBEGIN:VEVENT\nUID:\x00\\\nATTENDEE;CN=a\"b\tc,\"d\":x@y\nORGANIZER;EMAIL=a:urn:uuid:1")
 	f.Add(strings.ReplaceAll(event("UID:1", "ATTENDEE:mailto:a%40b", "DTSTART;TZID=\"a, b\":20260303T000000", "DTEND;TZID=\"a, b\":20260304T000000", "X-MICROSOFT-CDO-ALLDAYEVENT:TRUE"),

@@ -1,4 +1,4 @@
-package calendar
+package ical
 
 import (
 	"cmp"
@@ -12,20 +12,20 @@ import (
 // history.
 const maxRules = 200
 
-// A zone is a VTIMEZONE component (RFC 5545 section 3.6.5).
-type zone struct {
-	id    string // the TZID, still escaped
-	rules []*rule
+// A Zone is a VTIMEZONE component (RFC 5545 section 3.6.5).
+type Zone struct {
+	ID    string      // the TZID, still escaped
+	Rules []*ZoneRule // appended by Add
 }
 
-// A rule describes when a zone's UTC offset changes. Its times are local times before the change.
-type rule struct {
-	kind     string        // STANDARD or DAYLIGHT
-	props    properties    // those in ruleProperties
-	from, to time.Duration // the UTC offsets before and after the change
-	start    time.Time     // the first change
-	last     time.Time     // approximate end of the rule; zero if it has none
-	dates    []time.Time   // additional one-time changes
+// A ZoneRule describes when a zone's UTC offset changes. Its times are local times before the change.
+type ZoneRule struct {
+	Kind     string              // STANDARD or DAYLIGHT
+	props    map[string]Property // those in ruleProperties
+	from, to time.Duration       // the UTC offsets before and after the change
+	start    time.Time           // the first change
+	last     time.Time           // approximate end of the rule; zero if it has none
+	dates    []time.Time         // additional one-time changes
 	yearly   bool
 	month    time.Month
 	weekday  time.Weekday
@@ -33,20 +33,58 @@ type rule struct {
 	days     []int // candidate days of the month; the change is on the one that has the right weekday
 }
 
-// read fills in the rule from its properties.
-func (r *rule) read() {
-	r.from, r.to = offset(r.props["TZOFFSETFROM"].value), offset(r.props["TZOFFSETTO"].value)
-	r.start, _ = time.Parse("20060102T150405", strings.TrimSuffix(r.props["DTSTART"].value, "Z"))
-	for text := range strings.SplitSeq(r.props["RDATE"].value, ",") {
-		if at, err := time.Parse("20060102T150405", text); err == nil && len(r.dates) < maxRules {
-			r.dates = append(r.dates, at)
-		}
-	}
-	r.repeat(r.props["RRULE"].value)
+var ruleProperties = []string{"DTSTART", "TZOFFSETFROM", "TZOFFSETTO", "RRULE", "RDATE"}
+
+// NewZoneRule returns an empty STANDARD or DAYLIGHT component.
+func NewZoneRule(kind string) *ZoneRule {
+	return &ZoneRule{Kind: kind, props: make(map[string]Property)}
 }
 
-// offset parses a UTC offset such as +0130.
+// Set stores p if it is one of the properties that define a rule.
+func (r *ZoneRule) Set(p Property) {
+	if before := r.props["RDATE"].Value; p.Name == "RDATE" && before != "" && len(before) < MaxValue { // dates may be spread over several lines
+		p.Value = before + "," + p.Value
+	}
+	if slices.Contains(ruleProperties, p.Name) {
+		r.props[p.Name] = p
+	}
+}
+
+// Properties returns what Set has stored, in a fixed order.
+func (r *ZoneRule) Properties() []Property {
+	var props []Property
+	for _, name := range ruleProperties {
+		if p, ok := r.props[name]; ok {
+			props = append(props, p)
+		}
+	}
+	return props
+}
+
+// Add adds a rule whose properties are all set, unless the zone has too many rules.
+func (z *Zone) Add(r *ZoneRule) {
+	if len(z.Rules) < maxRules {
+		r.read()
+		z.Rules = append(z.Rules, r)
+	}
+}
+
+// read fills in the rule from its properties.
+func (r *ZoneRule) read() {
+	r.from, r.to = offset(r.props["TZOFFSETFROM"].Value), offset(r.props["TZOFFSETTO"].Value)
+	start, _ := ParseTime(r.props["DTSTART"].Value)
+	r.start = start.Clock
+	for text := range strings.SplitSeq(r.props["RDATE"].Value, ",") {
+		if at, ok := ParseTime(text); ok && len(r.dates) < maxRules {
+			r.dates = append(r.dates, at.Clock)
+		}
+	}
+	r.repeat(r.props["RRULE"].Value)
+}
+
+// offset parses a UTC offset such as +0130 or +01:30.
 func offset(s string) time.Duration {
+	s = strings.ReplaceAll(s, ":", "")
 	n, err := strconv.Atoi(strings.TrimLeft(s, "+-"))
 	if err != nil || n < 0 || n > 235959 {
 		return 0
@@ -61,12 +99,10 @@ func offset(s string) time.Duration {
 	return d
 }
 
-var weekdays = []string{"SU", "MO", "TU", "WE", "TH", "FR", "SA"}
-
 // repeat parses a yearly recurrence on one weekday of a month, the form used for daylight saving
 // time. A rule of any other form applies only once.
-func (r *rule) repeat(rule string) {
-	parts := ruleParts(rule)
+func (r *ZoneRule) repeat(rule string) {
+	parts := RuleParts(rule)
 	month, err := strconv.Atoi(parts["BYMONTH"])
 	by := strings.ToUpper(parts["BYDAY"])
 	if !strings.EqualFold(parts["FREQ"], "YEARLY") || err != nil || month < 1 || month > 12 || len(by) < 2 {
@@ -89,7 +125,7 @@ func (r *rule) repeat(rule string) {
 }
 
 // latest returns the last time at or before t when the rule took effect, or zero if there is none.
-func (r *rule) latest(t time.Time) time.Time {
+func (r *ZoneRule) latest(t time.Time) time.Time {
 	if r.start.After(t) {
 		return time.Time{}
 	}
@@ -115,7 +151,7 @@ func (r *rule) latest(t time.Time) time.Time {
 }
 
 // The in method returns the time at which the rule takes effect in the given year.
-func (r *rule) in(year int) time.Time {
+func (r *ZoneRule) in(year int) time.Time {
 	hour, minute, second := r.start.Clock()
 	at := time.Date(year, r.month, 1, hour, minute, second, 0, time.UTC)
 	switch {
@@ -134,10 +170,10 @@ func (r *rule) in(year int) time.Time {
 }
 
 // offset returns the zone's UTC offset at local time t.
-func (z *zone) offset(t time.Time) time.Duration {
+func (z *Zone) offset(t time.Time) time.Duration {
 	var at time.Time
-	current := z.rules[0].from // applies before the first rule
-	for _, r := range z.rules {
+	current := z.Rules[0].from // applies before the first rule
+	for _, r := range z.Rules {
 		if from := r.latest(t); !from.IsZero() && !from.Before(at) {
 			at, current = from, r.to
 		}

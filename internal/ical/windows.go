@@ -1,4 +1,4 @@
-package calendar
+package ical
 
 // windowsZones maps the time zone names that Outlook uses to IANA names, as in windowsZones.xml from
 // Unicode CLDR. It is needed for files that use these names without defining them.

@@ -1,0 +1,89 @@
+package ical
+
+import (
+	"bytes"
+	"iter"
+	"regexp"
+	"strings"
+)
+
+// lines yields the unfolded lines of a text (RFC 5545 section 3.1). They may be longer than maxLine.
+func lines(text string) iter.Seq[string] {
+	if !strings.Contains(strings.TrimSpace(text), "\n") { // the line endings of classic Mac OS
+		text = strings.ReplaceAll(text, "\r", "\n")
+	}
+	return func(yield func(string) bool) {
+		var u unfolder
+		for line := range strings.SplitSeq(text, "\n") {
+			line = strings.TrimRight(line, "\r")
+			if u.join(line) {
+				continue
+			}
+			if len(u.line) > 0 && !yield(string(u.line)) {
+				return
+			}
+			u = unfolder{line: u.line[:0]}
+			u.add(line)
+		}
+		if len(u.line) > 0 {
+			yield(string(u.line))
+		}
+	}
+}
+
+// An unfolder collects the physical lines of one content line.
+type unfolder struct {
+	line      []byte
+	encoding  string
+	parsed    bool // encoding is known; parsing at every break would take quadratic time
+	softBreak bool // the last physical line ended with a quoted-printable "=", which is not in line
+}
+
+var (
+	// Some senders end the last line of a value with "=", which must not swallow the next property.
+	// Only known names count, because text such as "Agenda:" looks like a property too.
+	propertyStart = regexp.MustCompile(`^((BEGIN|END):V[A-Z]+\s*$|(ATTACH|ATTENDEE|CATEGORIES|CLASS|CREATED|DESCRIPTION|` +
+		`DTEND|DTSTAMP|DTSTART|DURATION|EXDATE|LAST-MODIFIED|LOCATION|ORGANIZER|PRIORITY|RDATE|RECURRENCE-ID|` +
+		`RRULE|SEQUENCE|STATUS|SUMMARY|TRANSP|UID|X-[A-Z-]+)[;:])`)
+
+	// Others fold after encoding, so a line may end with the "=" of an escape. This matches such a
+	// fold, marked by LF, within a CRLF or a multibyte character.
+	splitEscape = regexp.MustCompile(`=0D\n\s0A|\n\s0D=0A|=[89A-F][0-9A-F]\n\s[89AB][0-9A-F]|\n\s[C-F][0-9A-F]=[89AB]`)
+)
+
+// join adds next if it continues the line, and reports whether it does.
+func (u *unfolder) join(next string) bool {
+	switch {
+	case u.softBreak && u.splitsEscape(next):
+		u.add("=" + next[1:])
+	case u.softBreak && !propertyStart.MatchString(next):
+		u.add(next)
+	case strings.HasPrefix(next, " "), strings.HasPrefix(next, "\t"):
+		u.add(next[1:])
+	default:
+		return false
+	}
+	return true
+}
+
+func (u *unfolder) splitsEscape(next string) bool {
+	before := u.line[max(0, len(u.line)-len("=C3")):]
+	after := next[:min(len(next), len(" C3=A4"))]
+	return splitEscape.MatchString(string(before) + "\n" + after)
+}
+
+func (u *unfolder) add(part string) {
+	start := len(u.line)
+	if start < maxLine {
+		u.line = append(u.line, part...)
+	}
+	content, marked := strings.CutSuffix(strings.TrimRight(part, " \t"), "=")
+	if marked && !u.parsed && bytes.IndexByte(u.line, ':') >= 0 {
+		u.encoding = parseLine(string(u.line)).encoding()
+		u.parsed = true
+	}
+	u.softBreak = marked && u.encoding == quotedPrintable
+	if u.softBreak && start < maxLine {
+		u.line = u.line[:start+len(content)]
+	}
+}

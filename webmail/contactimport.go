@@ -90,7 +90,8 @@ type contactImport struct {
 	*account.Import
 	lang           *i18n.Language
 	cards          int
-	assumedCharset bool // see vcard.Report
+	assumedCharset bool     // see vcard.Report
+	omitted        []string // the fields that were not imported, as shown to the user
 }
 
 func newContactImport(lang *i18n.Language, existing []account.Contact) *contactImport {
@@ -100,6 +101,7 @@ func newContactImport(lang *i18n.Language, existing []account.Contact) *contactI
 func (in *contactImport) read(r io.Reader) error {
 	report, err := vcard.Import(r, in.add)
 	in.assumedCharset = in.assumedCharset || report.AssumedCharset
+	in.addOmitted(report)
 	return err
 }
 
@@ -129,6 +131,9 @@ func (in *contactImport) String() string {
 	}
 	if in.Shortened != "" {
 		text += " " + in.lang.T("Contacts with too many addresses or too much text were shortened, such as “{name}”.", in.Shortened)
+	}
+	if len(in.omitted) > 0 {
+		text += " " + in.lang.T("These fields were not imported: {fields}.", in.omittedList())
 	}
 	if in.assumedCharset {
 		text += " " + in.lang.T("The file is not in UTF-8, so it was read as Windows-1252. If names look wrong, delete those contacts, export the file as UTF-8 and import it again.")

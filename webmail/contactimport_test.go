@@ -112,3 +112,22 @@ func TestImportErrorsNameTheCause(t *testing.T) {
 		}
 	}
 }
+
+func TestImportNamesOmittedFields(t *testing.T) {
+	in := newContactImport(nil, nil)
+	var wide strings.Builder
+	for i := range 900 {
+		fmt.Fprintf(&wide, ",<<<%d>>>", i)
+	}
+	for _, x := range []struct{ file, suffix string }{
+		{"Email,City\na@a.example,\n", "1 contact added."},
+		{"BEGIN:VCARD\nFN:Ann\nORG:Acme\nTEL;FAX:1\nX-PET:Rex\n", "not imported: Company, Fax number, X-PET."},
+		{"Name,Email,Company,City\nBob,b@a.example,Acme,Rome\n", "not imported: Company, Fax number, X-PET, City."},
+		{"Email" + wide.String() + "\na@a.example" + wide.String(), ">>>, …."},
+	} {
+		err := in.read(strings.NewReader(x.file))
+		if got := in.String(); err != nil || !strings.HasSuffix(got, x.suffix) || len(got) > maxOmittedBytes {
+			t.Errorf("got %q, error %v, want a short text that ends with %q", got, err, x.suffix)
+		}
+	}
+}

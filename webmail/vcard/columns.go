@@ -4,132 +4,112 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
-	"unicode"
+
+	"github.com/covey-mail/covey/internal/csvlayout"
+	"github.com/covey-mail/covey/internal/textclean"
 )
-
-// A column is the meaning of a CSV column.
-type column uint8
-
-const (
-	ignoredColumn column = iota
-	prefixColumn         // the parts of a name, in display order
-	givenColumn
-	middleColumn
-	familyColumn
-	suffixColumn
-	displayNameColumn
-	nicknameColumn
-	companyColumn
-	noteColumn
-	phoneColumn
-	emailColumn
-	emailLabelColumn   // Google: precedes an address, and starts with "*" for the preferred one
-	emailDisplayColumn // Outlook: "Name (address)"; the only place where an Exchange user has an SMTP address
-)
-
-// columnNames holds the patterns for column names, which are lowercased and stripped of non-letters
-// before matching. They cover Google, Outlook and Thunderbird in English, German, French and
-// Spanish. Outlook's "Title" is omitted, because other exporters use it for the job title.
-var columnNames = [...]*regexp.Regexp{
-	prefixColumn:      oneOf(`(name)?prefix`),
-	givenColumn:       oneOf(`(first|given|fore)name|first|vorname|prénom|nombre`),
-	middleColumn:      oneOf(`(middle|additional)name|weiterevornamen|deuxièmeprénom|segundonombre`),
-	familyColumn:      oneOf(`(last|family|sur)name|last|nachname|nomdefamille|apellidos?`),
-	suffixColumn:      oneOf(`(name)?suffix`),
-	displayNameColumn: oneOf(`(display|full|contact)?name|anzeigename|nom(àafficher|complet)?|nombre(mostrado|completo)`),
-	nicknameColumn:    oneOf(`nickname|spitzname|surnom|apodo`),
-	companyColumn:     oneOf(`(company|organi[sz]ation)(name)?|firma|société|organización|empresa`),
-	noteColumn:        oneOf(`notes?|comments?|notizen|notas`),
-	phoneColumn: oneOf(`(home|work|business|mobile|cell|other|primary|car|companymain)?(tele)?phone(value|number)?|(mobile|cell)(number)?|tel|` +
-		`(mobil|weiteres|haupt|auto|funk)?telefon(privat|geschäftlich|firma|nummer)?|tel(privat|dienstlich|geschäftlich|mobil)|mobil|handy(nummer)?|` +
-		`(autre|radio|numérode|otro|númerode)?(téléphone|teléfono).*|(numérode)?portable|(númerode|tel)?(móvil|celular)|` +
-		`(autre)?t[eé]l(mobile|portable|fixe|bureau|domicile|professionnel|personnel|principal|société|voiture)?`),
-	emailColumn: oneOf(`(primary|secondary|home|work|business|personal|other|alternate|contact|primäre|sekundäre)?e?mail(value|address(es)?|adresse)?|emails|` +
-		`courriel|adresse(demessagerie|email|électronique(principale|secondaire)?)|(direcciónde|direccióndel)?correo(electrónico)?(principal)?`),
-	emailLabelColumn:   oneOf(`email(type|label)`),
-	emailDisplayColumn: oneOf(`email(displayname|angezeigtername)|nomcompletdeladressedemessagerie`),
-}
-
-func oneOf(pattern string) *regexp.Regexp { return regexp.MustCompile(`^(?:` + pattern + `)$`) }
-
-// A header is the row that names the columns.
-type header struct {
-	names   []string
-	columns []column
-}
-
-func newHeader(names []string) header {
-	h := header{names: names, columns: make([]column, len(names))}
-	for i, name := range names {
-		name, _, _ = strings.Cut(strings.ToLower(name), "(")
-		name = strings.Map(func(r rune) rune {
-			if unicode.IsLetter(r) || r == '@' { // keep "@" so that an address never matches a column name
-				return r
-			}
-			return -1
-		}, name)
-		h.columns[i] = column(max(0, slices.IndexFunc(columnNames[:], func(re *regexp.Regexp) bool { return re != nil && re.MatchString(name) })))
-	}
-	// If there is a given name column but no family name column, "Name" or "Nom" is the family
-	// name.
-	if i := slices.Index(h.columns, displayNameColumn); i >= 0 && slices.Contains(h.columns, givenColumn) && !slices.Contains(h.columns, familyColumn) {
-		h.columns[i] = familyColumn
-	}
-	return h
-}
-
-// score returns the number of recognized columns, or 0 if there is no email column.
-func (h header) score() (n int) {
-	if !slices.Contains(h.columns, emailColumn) {
-		return 0
-	}
-	for _, c := range h.columns {
-		if c != ignoredColumn {
-			n++
-		}
-	}
-	return n
-}
 
 // googleSeparator separates multiple values in one field.
 const googleSeparator = ":::"
 
-func (h header) card(row []string) Card {
+// A table converts CSV rows to cards, and records the columns whose values it leaves out.
+type table struct {
+	layout  *csvlayout.Layout
+	omitted [maxColumns]bool
+}
+
+func (t *table) card(row []string) Card {
 	var b builder
-	var first [emailColumn]string // the first value for each kind of column
+	var names nameParts
+	var rest []int // columns that are omitted unless their value ends up in the name
 	rank := unranked
-	for i, value := range row[:min(len(row), len(h.columns))] {
-		switch c := h.columns[i]; c {
-		case emailLabelColumn:
-			if rank = unranked; strings.HasPrefix(value, "*") {
+	for i, value := range row {
+		switch kind := t.layout.Kind(i); {
+		case kind == csvlayout.EmailLabel:
+			rank = unranked
+			if strings.HasPrefix(value, "*") {
 				rank = 1
 			}
-		case emailColumn:
-			for address := range strings.SplitSeq(value, googleSeparator) {
-				if !strings.HasPrefix(strings.ToLower(address), "/o=") { // skip Exchange's internal X.500 addresses
-					b.addresses.add(withoutScheme(strings.TrimSpace(address), "mailto:"), rank)
-				}
-			}
-		case emailDisplayColumn:
+		case value == "", kind == csvlayout.PhoneLabel:
+		case kind == csvlayout.Email:
+			b.addAddresses(value, rank)
+		case kind == csvlayout.Unknown && csvlayout.IsAddress(value):
+			b.addAddresses(value, unranked+1)
+		case kind == csvlayout.EmailDisplay:
 			if at := strings.LastIndexByte(value, '('); at >= 0 && len(b.addresses) == 0 && strings.Contains(value[at:], "@") {
 				b.addresses.add(strings.Trim(value[at:], "() "), unranked)
 			}
-		case phoneColumn:
+		case kind == csvlayout.Phone && !t.labeledFax(row, i):
 			for phone := range strings.SplitSeq(value, googleSeparator) {
 				b.phones.add(strings.TrimSpace(phone), unranked)
 			}
-		case noteColumn:
+		case kind == csvlayout.Note:
 			b.addNote(value)
-		default:
-			first[c] = cmp.Or(first[c], value)
+		case kind >= csvlayout.Prefix && kind <= csvlayout.Company:
+			names[kind] = cmp.Or(names[kind], value)
+			rest = append(rest, i)
+		case !t.omitted[i]:
+			t.omitted[i] = !csvlayout.IsPlaceholder(value)
 		}
 	}
-	name := first[prefixColumn : suffixColumn+1]
-	if strings.HasPrefix(first[familyColumn], first[givenColumn]+" ") { // "Name" was the whole name after all
-		name = first[familyColumn : suffixColumn+1]
+	b.fullName = names.fullName()
+	b.displayName = names[csvlayout.DisplayName]
+	b.company = names[csvlayout.Company]
+	b.nickname = names[csvlayout.Nickname]
+	card := b.card()
+	name := singleSpaced(card.Name)
+	for _, i := range rest {
+		if !t.omitted[i] && !slices.Contains(card.Addresses, row[i]) {
+			t.omitted[i] = !strings.Contains(name, singleSpaced(row[i]))
+		}
 	}
-	b.fullName = strings.Join(strings.Fields(strings.Join(name, " ")), " ")
-	b.displayName, b.company, b.nickname = first[displayNameColumn], first[companyColumn], first[nicknameColumn]
-	return b.card()
+	return card
 }
+
+func (t *table) labeledFax(row []string, i int) bool {
+	return i > 0 && t.layout.Kind(i-1) == csvlayout.PhoneLabel && csvlayout.IsFax(row[i-1])
+}
+
+func (t *table) omittedNames() (names []string) {
+	for i, omitted := range t.omitted {
+		if !omitted {
+			continue
+		}
+		name := ""
+		if i < len(t.layout.Header) {
+			name = textclean.Line(t.layout.Header[i], maxFieldName)
+		}
+		names = append(names, cmp.Or(name, "#"+strconv.Itoa(i+1)))
+	}
+	return names
+}
+
+func (b *builder) addAddresses(field string, rank int) {
+	for address := range strings.SplitSeq(field, googleSeparator) {
+		if !strings.HasPrefix(strings.ToLower(address), "/o=") { // skip Exchange's internal X.500 addresses
+			b.addresses.add(withoutScheme(strings.TrimSpace(address), "mailto:"), rank)
+		}
+	}
+}
+
+// nameParts holds a row's first value for each kind of column that can supply the name.
+type nameParts [csvlayout.Company + 1]string
+
+// familyFirst matches names in the scripts that put the family name first.
+var familyFirst = regexp.MustCompile(`^[\p{Han}\p{Hangul}][\p{Han}\p{Hangul}\p{Hiragana}\p{Katakana}ー]*$`)
+
+func (n nameParts) fullName() string {
+	given, family := n[csvlayout.Given], n[csvlayout.Family]
+	from := csvlayout.Prefix
+	switch {
+	case strings.HasPrefix(family, given+" "): // "Name" was the whole name after all
+		from = csvlayout.Family
+	case familyFirst.MatchString(family + given):
+		n[csvlayout.Given], n[csvlayout.Family] = family, given
+	}
+	return singleSpaced(strings.Join(n[from:csvlayout.Suffix+1], " "))
+}
+
+func singleSpaced(s string) string { return strings.Join(strings.Fields(s), " ") }

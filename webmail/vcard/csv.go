@@ -9,39 +9,54 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"golang.org/x/text/transform"
+
 	"github.com/covey-mail/covey/internal/charset"
+	"github.com/covey-mail/covey/internal/csvlayout"
 )
 
 const (
-	maxColumns  = 1000
-	maxRow      = 1 << 20 // bytes kept per row
-	maxPreamble = 20      // rows before the header, such as a title or Excel's "sep=;"
+	maxColumns = 1000
+	maxRow     = 1 << 20 // bytes kept per row
+	maxSample  = 1000    // rows used to detect the layout
 )
 
-// findDelimiter returns the delimiter that yields the best header row for the start of a file.
-func findDelimiter(start []byte) (delimiter byte, ok bool) {
-	best := 0
+// findLayout returns the delimiter that yields the best layout for the start of a file. The layout
+// is nil if there is no email column.
+func findLayout(start []byte) (delimiter byte, best *csvlayout.Layout) {
 	for _, d := range []byte(",;\t|") {
 		rows := rowReader{r: bufio.NewReader(bytes.NewReader(start)), delimiter: d}
-		if h, _ := rows.header(); h.score() > best {
-			delimiter, best = d, h.score()
+		layout := csvlayout.Detect(rows.sample())
+		if layout != nil && (best == nil || layout.Better(best)) {
+			delimiter, best = d, layout
 		}
 	}
-	return delimiter, best > 0
+	return delimiter, best
 }
 
-func readCSV(r *bufio.Reader, delimiter byte, report *Report, yield func(Card) error) error {
+// readCSV reads the contacts in r, whose first bytes are start.
+func readCSV(r *bufio.Reader, start []byte, report *Report, yield func(Card) error) error {
+	if name := csvlayout.Charset(start); name != "" {
+		start = []byte(charset.Text(string(start), name))
+		r = bufio.NewReader(transform.NewReader(r, charset.NewDecoder(name)))
+	}
+	delimiter, layout := findLayout(start)
+	if layout == nil {
+		return ErrUnknownFormat
+	}
 	rows := rowReader{r: r, delimiter: delimiter}
-	h, err := rows.header()
-	for err == nil {
+	t := table{layout: layout}
+	var err error
+	for n := 0; err == nil; n++ {
 		var row []string
 		row, err = rows.next()
 		empty := !slices.ContainsFunc(row, func(s string) bool { return s != "" })
-		if !empty && !slices.Equal(row, h.names) { // the header is repeated in concatenated files
-			err = yield(h.card(row))
+		if n >= layout.FirstRow && !empty && !slices.Equal(row, layout.Header) { // the header is repeated in concatenated files
+			err = yield(t.card(row))
 		}
 	}
 	report.AssumedCharset = rows.assumed
+	report.OmittedColumns = strings.Join(t.omittedNames(), "\n")
 	if err == io.EOF {
 		return nil
 	}
@@ -57,19 +72,16 @@ type rowReader struct {
 	assumed   bool // see Report.AssumedCharset
 }
 
-// header reads up to the header row. If there is none, the header's score is 0.
-func (r *rowReader) header() (header, error) {
-	var best header
-	for range maxPreamble {
+// sample returns the first rows. It stops at an error, which is reported when the file is read.
+func (r *rowReader) sample() (rows [][]string) {
+	for range maxSample {
 		row, err := r.next()
 		if err != nil {
-			return header{}, err
-		}
-		if best = newHeader(row); best.score() > 0 {
 			break
 		}
+		rows = append(rows, row)
 	}
-	return best, nil
+	return rows
 }
 
 // next returns the fields of a row, trimmed and in UTF-8, or io.EOF.

@@ -117,6 +117,8 @@ func TestImportNamesTheCause(t *testing.T) {
 }
 
 func FuzzImport(f *testing.F) {
+	f.Add("\x96\xbc,\x90\xa9,x\na,b,c@d.example\n")
+	f.Add("a,b,,,c@d.example" + strings.Repeat(",", 32))
 	f.Add("Name;E-mail\r\n\"a\"\"\nb\";a@b ::: c@d\r\n")
 	f.Add("\xff\xfeE\x00m\x00a\x00i\x00l\x00\n\x00a\x00")
 	f.Add(" BEGIN:VCARD\rBEGIN:VCARD\nEND:VCARDEND:VCARD x")

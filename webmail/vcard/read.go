@@ -37,6 +37,7 @@ func readCards(r io.Reader, report *Report, yield func(Card) error) error {
 			report.AssumedCharset = report.AssumedCharset || p.assumed && slices.Contains(textProperties, p.name)
 		}
 	}
+	report.OmittedProperties = strings.Join(c.omitted, "\n")
 	return c.err
 }
 
@@ -53,6 +54,7 @@ type cardReader struct {
 	closed     *builder // the inner card, once its END has been read
 	afterAgent bool     // the last property was AGENT, whose value is a card in version 2.1
 	inAgent    bool
+	omitted    omissions
 }
 
 func (c *cardReader) add(p property) {
@@ -94,6 +96,7 @@ func (c *cardReader) emit(cards ...**builder) {
 		if *b != nil && c.err == nil {
 			card := (*b).card()
 			card.Note = strings.TrimSpace(unescape(card.Note, (*b).version)) // in 2.1, VERSION may follow NOTE
+			c.omitted.addCard(*b, card.Name)
 			c.err = c.yield(card)
 		}
 		*b = nil
@@ -105,6 +108,7 @@ type builder struct {
 	displayName, fullName, company, nickname string
 	addresses, phones                        rankedList
 	note, version                            string
+	omitted                                  omissions
 }
 
 func (b *builder) set(p property) {
@@ -118,6 +122,7 @@ func (b *builder) set(p property) {
 		b.fullName = cmp.Or(b.fullName, p.fullName(b.version))
 	case "ORG":
 		b.company = cmp.Or(b.company, strings.TrimSpace(unescape(split(p.value)[0], b.version)))
+		b.omitted.add(p.name, strings.Join(split(p.value)[1:], "")) // departments
 	case "NICKNAME":
 		b.nickname = cmp.Or(b.nickname, text)
 	case "EMAIL":
@@ -126,6 +131,8 @@ func (b *builder) set(p property) {
 		b.phones.add(withoutScheme(text, "tel:"), p.rank)
 	case "NOTE":
 		b.addNote(strings.TrimSpace(p.value))
+	default:
+		b.omitted.add(p.name, text)
 	}
 }
 
@@ -181,7 +188,7 @@ func withoutScheme(s, scheme string) string {
 
 // A property is one line of a card.
 type property struct {
-	name    string // in uppercase
+	name    string // in uppercase; "FAX" for a TEL that is only a fax number
 	value   string // as UTF-8, still with its escapes
 	rank    int    // preference among properties with this name; 1 is the highest
 	assumed bool   // see Report.AssumedCharset
@@ -223,6 +230,9 @@ func parse(line string) property {
 			b, _ := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(value), ""))
 			value = cmp.Or(string(b), value)
 		}
+	}
+	if p.name == "TEL" && strings.Contains(params, "FAX") && !strings.Contains(params, "VOICE") {
+		p.name = "FAX"
 	}
 	p.value = charset.Text(value, set)
 	p.assumed = !utf8.ValidString(value) && len(line) < maxLine && charset.NewDecoder(set) == nil // truncation may split a character

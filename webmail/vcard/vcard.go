@@ -1,5 +1,5 @@
 // Package vcard reads address books in vCard or CSV format, and writes them as vCards. It supports
-// names, email addresses, phone numbers and notes, and ignores everything else.
+// names, email addresses, phone numbers and notes, and reports what else a file contains.
 //
 // It reads vCard 4.0 (RFC 6350), 3.0 (RFC 2426) and 2.1, and the CSV files that Google, Outlook and
 // Thunderbird export. It writes version 3.0, which is the most widely supported. A malformed line
@@ -101,10 +101,17 @@ var beginsCard = regexp.MustCompile(`(?i)(?:^|[\r\n])[ \t]*BEGIN[ \t]*:[ \t]*VCA
 type Report struct {
 	// AssumedCharset reports that some text was neither in Unicode nor labeled, and was read as Windows-1252.
 	AssumedCharset bool
+	// OmittedColumns names the CSV columns with values that are in no Card, one per line. A column
+	// without a name is given by its position, as in "#3". It is a string to keep Report comparable.
+	OmittedColumns string
+	// OmittedProperties is the same for up to 100 vCard properties, such as "BDAY". Fax numbers are
+	// listed as "FAX".
+	OmittedProperties string
 }
 
-// Import is like Read, but accepts vCards or CSV in UTF-8, UTF-16 or Windows-1252. Each non-empty
-// CSV row becomes a card. It returns a FormatError, or an error from r or yield.
+// Import is like Read, but accepts vCards or CSV in UTF-8, UTF-16 or Windows-1252. CSV may also be
+// in the Windows code page of its header's language, or have no header. Each non-empty CSV row
+// becomes a card. It returns a FormatError, or an error from r or yield.
 func Import(r io.Reader, yield func(Card) error) (report Report, _ error) {
 	in := bufio.NewReaderSize(fromUTF16(r), sniffSize)
 	start, err := in.Peek(sniffSize)
@@ -117,16 +124,12 @@ func Import(r io.Reader, yield func(Card) error) (report Report, _ error) {
 	}
 	// A note in a CSV file can contain a vCard, so the format that appears first wins.
 	if at := beginsCard.FindIndex(start); at != nil {
-		if _, ok := findDelimiter(start[:at[0]]); !ok {
+		if _, layout := findLayout(start[:at[0]]); layout == nil || !layout.HasKnownNames() {
 			err = readCards(in, &report, yield)
 			return report, err
 		}
 	}
-	delimiter, ok := findDelimiter(start)
-	if !ok {
-		return report, ErrUnknownFormat
-	}
-	err = readCSV(in, delimiter, &report, yield)
+	err = readCSV(in, start, &report, yield)
 	return report, err
 }
 

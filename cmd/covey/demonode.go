@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"syscall"
+
+	"github.com/covey-mail/covey/node"
 )
 
 type demoState string
@@ -55,7 +57,7 @@ func (n *demoNode) restart() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(bin, "serve", "--demo-child", "--data", n.data)
+	cmd := exec.Command(bin, "demo-node", "--data", n.data)
 	cmd.Env = n.env
 	cmd.Stderr = &n.log
 	// Ctrl-C must not reach the nodes, because the demo reads all mail once more before it stops.
@@ -68,6 +70,16 @@ func (n *demoNode) restart() error {
 	}
 	n.state = demoStarting
 	return nil
+}
+
+type demoNodeCmd struct {
+	Data string `required:"" help:"Data directory." placeholder:"DIR"`
+}
+
+func (c *demoNodeCmd) Run(ctx context.Context, io stdio) error {
+	go exitWithDemo(io.in) // ends with the process
+	serve := serveCmd{Data: c.Data}
+	return serve.runWith(ctx, io, func(cfg *node.Config) { cfg.Demo = true })
 }
 
 // exitWithDemo runs in a node, whose standard input is a pipe from the demo. The kernel closes the

@@ -79,6 +79,7 @@ type commands struct {
 	Completion completionCmd `cmd:"" help:"Print a shell completion script."`
 	Complete   completeCmd   `cmd:"" hidden:"" help:"Print completions; used by the completion scripts."`
 	Manual     manualCmd     `cmd:"" hidden:"" help:"Print the manual page."`
+	DemoNode   demoNodeCmd   `cmd:"" hidden:"" help:"Run a node of covey demo until standard input is closed."`
 	Sidecar    sidecarCmd    `cmd:"" hidden:"" help:"Deprecated; does nothing."`
 }
 

@@ -26,8 +26,6 @@ type serveCmd struct {
 	SecretFile string   `help:"File containing the cluster's shared secret (default: cluster.secret in the data directory)." placeholder:"FILE"`
 	Init       bool     `help:"Create a new cluster from the nodes in --join. The first node listed creates it, unless one of the others already belongs to a cluster. The other nodes join it."`
 	Replicas   int      `help:"Number of replicas of each mailbox shard: 1, 3 or 5." placeholder:"N"`
-
-	DemoChild bool `hidden:"" help:"Run as a node of covey demo, and exit when standard input is closed."`
 }
 
 // flags returns the configuration keys set on the command line.
@@ -62,9 +60,10 @@ func (c *serveCmd) Validate() error {
 
 // Run runs a node until ctx is canceled. Cancellation during startup is not an error.
 func (c *serveCmd) Run(ctx context.Context, io stdio) error {
-	if c.DemoChild {
-		go exitWithDemo(io.in) // ends with the process
-	}
+	return c.runWith(ctx, io, func(*node.Config) {})
+}
+
+func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Config)) error {
 	src := configSource{file: c.Config, data: c.Data, offset: c.PortOffset, flags: c.flags(), getenv: os.LookupEnv, standard: standardPaths()}
 	cfg, err := src.load()
 	if err != nil {
@@ -77,7 +76,7 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 	}
 	cfg.Version = programVersion()
 	cfg.Files, cfg.HostTimeZone = openFiles(), hostTimeZone
-	cfg.Demo = c.DemoChild
+	adjust(&cfg)
 	cfg.Getenv = os.Getenv
 	cfg.Limits.Memory = cfg.Limits.MemoryLimit()
 	defer limitHeap(cfg.Limits.Memory)()

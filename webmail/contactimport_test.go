@@ -121,8 +121,8 @@ func TestImportNamesOmittedFields(t *testing.T) {
 	}
 	for _, x := range []struct{ file, suffix string }{
 		{"Email,City\na@a.example,\n", "1 contact added."},
-		{"BEGIN:VCARD\nFN:Ann\nORG:Acme\nTEL;FAX:1\nX-PET:Rex\n", "not imported: Company, Fax number, X-PET."},
-		{"Name,Email,Company,City\nBob,b@a.example,Acme,Rome\n", "not imported: Company, Fax number, X-PET, City."},
+		{"BEGIN:VCARD\nFN:Ann\nORG:Acme\nTITLE:Cook\nX-PET:Rex\n", "not imported: Company, Job title, X-PET."},
+		{"Name,Email,Company,City\nBob,b@a.example,Acme,Rome\n", "not imported: Company, Job title, X-PET, City."},
 		{"Email" + wide.String() + "\na@a.example" + wide.String(), ">>>, …."},
 	} {
 		err := in.read(strings.NewReader(x.file))

@@ -20,7 +20,6 @@ var propertyLabels = map[string]i18n.Text{
 	"LABEL":      i18n.Text("contact field::Postal address"),
 	"BDAY":       i18n.Text("contact field::Birthday"),
 	"CATEGORIES": i18n.Text("contact field::Groups"),
-	"FAX":        i18n.Text("contact field::Fax number"),
 	"NICKNAME":   i18n.Text("contact field::Nickname"),
 	"ORG":        i18n.Text("contact field::Company"),
 	"PHOTO":      i18n.Text("contact field::Photo"),

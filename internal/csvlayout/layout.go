@@ -119,11 +119,11 @@ func fromHeader(names []string) *Layout {
 	l := &Layout{Header: names}
 	for _, name := range names {
 		kind := kindOf(name, vocabularies...)
-		if kind != Unknown && kind != Unsupported {
+		if kind != Unknown && kind != Unsupported && kind != OtherPerson {
 			l.knownNames++
 		}
 		if kind == Phone && IsFax(name) {
-			kind = Unsupported
+			kind = Fax
 		}
 		l.kinds = append(l.kinds, kind)
 	}

@@ -24,10 +24,12 @@ const (
 	Company
 	Note
 	Phone
+	Fax // a phone column that is named as in "Phone (fax)"
 	Email
 	EmailLabel   // Google: precedes an address, and starts with "*" for the preferred one
 	EmailDisplay // Outlook: "Name (address)"; the only place where an Exchange user has an SMTP address
 	PhoneLabel   // Google: precedes a number, which may be a fax number
+	OtherPerson  // an assistant, manager or relative, whose address is not the contact's
 	Unsupported  // may look like the contact's address or phone number, but is something else
 )
 
@@ -55,8 +57,14 @@ var patterns = [...]*regexp.Regexp{
 	EmailLabel:   oneOf(`email(type|label)`),
 	EmailDisplay: oneOf(`email(displayname|angezeigtername)|nomcompletdeladressedemessagerie`),
 	PhoneLabel:   oneOf(`phone(type|label)`),
-	Unsupported:  oneOf(`(assistant|manager|spouse|relation|owner).*|.*owner|(referred|created|modified)by|im(address|value)?|(screen|messenger)name|account`),
+	Unsupported:  oneOf(`im(address|value)?|(screen|messenger)name|account`),
 }
+
+// otherPerson matches within the normalized name of a column about someone other than the contact.
+var otherPerson = regexp.MustCompile(`ass?[iy]st[ae]n|se[ckg]r[eé]t[aä]|manager|supervisor|boss|reportsto|assign|owner|` +
+	`spouse|partner|parent|mother|father|guardian|relation|emergency|referr|(created|modified|updated|added|invited)by|` +
+	`vorgesetzt|empfohlen|responsab|conjoint|ayudante|director|gerente|jefe|c[oóô]n[ijy]uge|menedżer|` +
+	`помощник|руководител|супруг|秘書|上司|マネージャ|配偶|助理|经理|經理|主管|비서|관리자|배우자`)
 
 func oneOf(pattern string) *regexp.Regexp { return regexp.MustCompile(`^(?:` + pattern + `)$`) }
 
@@ -87,6 +95,9 @@ func kindOf(name string, in ...vocabulary) Kind {
 		if kind, ok := v.kinds[key]; ok {
 			return kind
 		}
+	}
+	if otherPerson.MatchString(key) {
+		return OtherPerson
 	}
 	return Unknown
 }

@@ -16,7 +16,8 @@ var (
 	nameValue    = oneOf(`\pL[\pL\pM\pZ.,'’&()-]*`)
 	phoneValue   = oneOf(`[+0(][\d ()./-]{6,}|\d{3}[ .-]\d{3}[ .-]\d{3,4}`)
 	dateValue    = oneOf(`\d\d[./-]\d\d?[./-]\d{2,4}`)
-	faxLabel     = regexp.MustCompile(`(?i)fax|faks|télécopie|факс|φαξ|ファックス|팩스|传真|傳真`)
+	faxLabel     = regexp.MustCompile(`(?i)(\b|_|tele|home|work|other)(fax|faks)|télécopie|факс|φαξ|ファックス|팩스|传真|傳真`)
+	voiceLabel   = regexp.MustCompile(`(?i)voice|cell|[/&+]| (and|or) `)
 	placeholder  = oneOf(`0+[./-]0+[./-]0+|SMTP|EX|\* [mM]y ?Contacts|(?i:normale?|false|falsch|faux|falso|unspecified|keine angabe)`)
 )
 
@@ -25,8 +26,10 @@ func IsAddress(value string) bool {
 	return strings.Contains(value, "@") && addressValue.MatchString(value)
 }
 
-// IsFax reports whether the label of a number marks it as a fax number.
-func IsFax(label string) bool { return faxLabel.MatchString(label) }
+// IsFax reports whether the label of a number marks it as only a fax number, unlike "Phone/Fax".
+func IsFax(label string) bool {
+	return faxLabel.MatchString(label) && !voiceLabel.MatchString(label)
+}
 
 // IsPlaceholder reports whether Outlook or Google writes value in a field that the user never set.
 func IsPlaceholder(value string) bool { return placeholder.MatchString(value) }
@@ -66,7 +69,7 @@ func (l *Layout) findAddresses(rows [][]string) {
 	}
 	// As a last resort, the values override a name such as "Account".
 	for i := 0; i < len(l.kinds) && !l.has(Email); i++ {
-		if mostly(rows, i, IsAddress) {
+		if l.kinds[i] != OtherPerson && mostly(rows, i, IsAddress) {
 			l.kinds[i] = Email
 		}
 	}

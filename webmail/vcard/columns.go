@@ -41,9 +41,13 @@ func (t *table) card(row []string) Card {
 			if at := strings.LastIndexByte(value, '('); at >= 0 && len(b.addresses) == 0 && strings.Contains(value[at:], "@") {
 				b.addresses.add(strings.Trim(value[at:], "() "), unranked)
 			}
-		case kind == csvlayout.Phone && !t.labeledFax(row, i):
+		case kind == csvlayout.Phone, kind == csvlayout.Fax:
+			numbers := &b.phones
+			if t.labeledFax(row, i) {
+				numbers = &b.faxes
+			}
 			for phone := range strings.SplitSeq(value, googleSeparator) {
-				b.phones.add(strings.TrimSpace(phone), unranked)
+				numbers.add(strings.TrimSpace(phone), unranked)
 			}
 		case kind == csvlayout.Note:
 			b.addNote(value)
@@ -69,6 +73,9 @@ func (t *table) card(row []string) Card {
 }
 
 func (t *table) labeledFax(row []string, i int) bool {
+	if t.layout.Kind(i) == csvlayout.Fax {
+		return true
+	}
 	return i > 0 && t.layout.Kind(i-1) == csvlayout.PhoneLabel && csvlayout.IsFax(row[i-1])
 }
 

@@ -62,8 +62,8 @@ func TestColumnsByValue(t *testing.T) {
 		{"Name,Account\nAnn,a@a.example", "Ann[a@a.example][]", ""},
 		{"Old,Email,Manager\no@a.example,a@a.example,m@a.example", "[a@a.example o@a.example][]", "Manager"},
 		{"Email,Old" + strings.Repeat("\n", sniffSize) + ",o@a.example", "[o@a.example][]", ""},
-		{"Email,Birthday,Priority,Phone (fax)\na@a.example,0/0/00,Normal,1", "[a@a.example][]", "Phone (fax)"},
-		{"Email,Phone 1 - Label,Phone 1 - Value,Phone 2 - Label,Phone 2 - Value\na@a.example,Work Fax,1,Home,2", "[a@a.example][2]", "Phone 1 - Value"},
+		{"Email,Birthday,Priority,Phone (fax)\na@a.example,0/0/00,Normal,1", "[a@a.example][]Fax: 1", ""},
+		{"Email,Phone 1 - Label,Phone 1 - Value,Phone 2 - Label,Phone 2 - Value\na@a.example,Work Fax,1,Home,2", "[a@a.example][2]Fax: 1", ""},
 		{"a@a.example\nBEGIN:VCARD\nFN:Ann\n", "Ann[][]", ""},
 	} {
 		checkImport(t, x.file, x.want, Report{OmittedColumns: x.omitted})
@@ -88,6 +88,31 @@ func TestColumnsByPosition(t *testing.T) {
 
 func TestOmittedProperties(t *testing.T) {
 	const file = "BEGIN:VCARD\nUID:1\nORG:Acme;\nADR:;;;\nBDAY:19800203\nTEL;TYPE=fax:1\nTEL;TYPE=\"voice,fax\":2\n"
-	checkImport(t, file, "Acme[][2]", Report{OmittedProperties: "BDAY\nFAX"})
-	checkImport(t, file+"FN:Ann", "Ann[][2]", Report{OmittedProperties: "ORG\nBDAY\nFAX"})
+	checkImport(t, file, "Acme[][2]Fax: 1", Report{OmittedProperties: "BDAY"})
+	checkImport(t, file+"FN:Ann", "Ann[][2]Fax: 1", Report{OmittedProperties: "ORG\nBDAY"})
+}
+
+func TestOtherPeoplesAddresses(t *testing.T) {
+	for _, name := range []string{
+		"Manager", "Supervisor Email", "Email of assistant", "Account Manager", "Reports To", "Emergency contact", "Last Modified By",
+		"Name Assistent", "Name des/der Vorgesetzten", "Nom de l'assistant(e)", "Nombre del ayudante", "Имя помощника", "秘書の氏名",
+	} {
+		omitted := Report{OmittedColumns: name}
+		checkImport(t, "Name,Email,"+name+"\nAnn,a@a.example,m@a.example\nBob,,m@a.example", "Ann[a@a.example][]Bob[][]", omitted)
+		checkImport(t, "Name,"+name+",Email\nAnn,Max (m@a.example),a@a.example", "Ann[a@a.example][]", omitted)
+		checkImport(t, "Name,"+name+",Account\nAnn,m@a.example,a@a.example", "Ann[a@a.example][]", omitted)
+	}
+}
+
+func TestFaxNumbers(t *testing.T) {
+	for file, want := range map[string]string{
+		"BEGIN:VCARD\nTEL;FAX:1\nTEL;FAX:\nNOTE:Hi":                      "[][]Hi\nFax: 1",
+		"BEGIN:VCARD\nTEL;TYPE=cell,fax:1":                               "[][1]",
+		"BEGIN:VCARD\nTEL;X-Halifax:1":                                   "[][1]",
+		"Email,Téléphone/Fax\na@a.example,1":                             "[a@a.example][1]",
+		"Email,Phone 1 - Label,Phone 1 - Value\na@a.example,Tel & fax,1": "[a@a.example][1]",
+		"Email,Phone (Fairfax)\na@a.example,1":                           "[a@a.example][1]",
+	} {
+		checkImport(t, file, want, Report{})
+	}
 }

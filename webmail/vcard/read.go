@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/covey-mail/covey/internal/charset"
+	"github.com/covey-mail/covey/internal/csvlayout"
 )
 
 // Read calls yield for each vCard in r, and stops if yield returns an error. It accepts a card that
@@ -106,7 +107,7 @@ func (c *cardReader) emit(cards ...**builder) {
 // A builder collects the fields of a contact from a vCard or a CSV row.
 type builder struct {
 	displayName, fullName, company, nickname string
-	addresses, phones                        rankedList
+	addresses, phones, faxes                 rankedList
 	note, version                            string
 	omitted                                  omissions
 }
@@ -129,6 +130,8 @@ func (b *builder) set(p property) {
 		b.addresses.add(withoutScheme(text, "mailto:"), p.rank)
 	case "TEL":
 		b.phones.add(withoutScheme(text, "tel:"), p.rank)
+	case "FAX":
+		b.faxes.add(withoutScheme(text, "tel:"), p.rank)
 	case "NOTE":
 		b.addNote(strings.TrimSpace(p.value))
 	default:
@@ -143,6 +146,9 @@ func (b *builder) addNote(text string) {
 }
 
 func (b *builder) card() Card {
+	for _, fax := range b.faxes.sorted() {
+		b.addNote("Fax: " + fax) // phone numbers have no labels
+	}
 	c := Card{Addresses: b.addresses.sorted(), Phones: b.phones.sorted(), Note: b.note}
 	c.Name = cmp.Or(b.displayName, b.fullName, b.company, b.nickname)
 	if slices.Contains(c.Addresses, c.Name) { // exporters use the address when there is no name
@@ -231,7 +237,7 @@ func parse(line string) property {
 			value = cmp.Or(string(b), value)
 		}
 	}
-	if p.name == "TEL" && strings.Contains(params, "FAX") && !strings.Contains(params, "VOICE") {
+	if p.name == "TEL" && csvlayout.IsFax(params) {
 		p.name = "FAX"
 	}
 	p.value = charset.Text(value, set)

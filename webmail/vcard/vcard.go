@@ -104,8 +104,7 @@ type Report struct {
 	// OmittedColumns names the CSV columns with values that are in no Card, one per line. A column
 	// without a name is given by its position, as in "#3". It is a string to keep Report comparable.
 	OmittedColumns string
-	// OmittedProperties is the same for up to 100 vCard properties, such as "BDAY". Fax numbers are
-	// listed as "FAX".
+	// OmittedProperties is the same for up to 100 vCard properties, such as "BDAY".
 	OmittedProperties string
 }
 

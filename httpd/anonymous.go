@@ -45,7 +45,8 @@ func trackIdle(c net.Conn, state http.ConnState) {
 
 // closeIfContended turns off keep-alive if conn will stay anonymous while others wait for its slot.
 func closeIfContended(w http.ResponseWriter, r *http.Request, conn *serve.Conn) {
-	if conn.Contended() && r.Method != http.MethodPost && !HasSessionCookie(r) {
+	mayLogIn := r.Method == http.MethodPost || r.Header.Get("Authorization") != ""
+	if conn.Contended() && !mayLogIn && !HasSessionCookie(r) {
 		w.Header().Set("Connection", "close")
 	}
 }

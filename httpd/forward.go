@@ -167,8 +167,8 @@ func (s *Server) newPeerTransport() *http.Transport {
 	}
 }
 
-// forward proxies a request to another node. If it returns an error, nothing has been written to w.
-func (s *Server) forward(w http.ResponseWriter, r *http.Request, c Client, to covey.NodeID) error {
+// peerRequest returns a copy of r for another node, with only the named headers.
+func peerRequest(r *http.Request, c Client, to covey.NodeID, headers []string) *http.Request {
 	url := outerURL(r)
 	url.Scheme, url.Host = "http", strconv.FormatUint(uint64(to), 10)
 	out := (&http.Request{Method: r.Method, URL: &url, Host: r.Host, Header: make(http.Header), ContentLength: r.ContentLength}).WithContext(r.Context())
@@ -176,16 +176,22 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, c Client, to co
 		out.Body = io.NopCloser(r.Body)
 		out.Header.Set("Expect", "100-continue") // keeps the body unread for a retry if the node declines
 	}
-	for _, name := range forwardedHeaders {
+	for _, name := range headers {
 		if v := r.Header.Values(name); len(v) > 0 {
 			out.Header[name] = v
 		}
 	}
 	out.Header.Set(remoteHeader, c.Remote.String())
-	out.Header.Set(verifiedHeader, "1")
 	if c.TLS {
 		out.Header.Set(tlsHeader, "1")
 	}
+	return out
+}
+
+// forward proxies a request to another node. If it returns an error, nothing has been written to w.
+func (s *Server) forward(w http.ResponseWriter, r *http.Request, c Client, to covey.NodeID) error {
+	out := peerRequest(r, c, to, forwardedHeaders)
+	out.Header.Set(verifiedHeader, "1")
 	resp, err := s.peerTransport.RoundTrip(out)
 	if err != nil {
 		return covey.Errorf(covey.Unavailable, "node %s: %w", to, err)
@@ -198,6 +204,12 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, c Client, to co
 		trustClient(r, t.account)
 	}
 	resp.Header.Del(verifiedHeader)
+	copyResponse(w, resp)
+	return nil
+}
+
+// copyResponse passes another node's response to the client.
+func copyResponse(w http.ResponseWriter, resp *http.Response) {
 	resp.Header.Del("Connection")
 	for name, v := range resp.Header {
 		w.Header()[name] = v
@@ -206,7 +218,6 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, c Client, to co
 	if _, err := io.Copy(w, resp.Body); err != nil {
 		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
-	return nil
 }
 
 // serveForwarded handles a request from another node.
@@ -217,6 +228,10 @@ func (s *Server) serveForwarded(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.Header.Get(sessionHeader) != "" {
 		s.serveCheck(w, r)
+		return
+	}
+	if r.Header.Get(basicHeader) != "" {
+		s.serveForwardedBasic(w, r)
 		return
 	}
 	if r = s.enterMailbox(w, r); r == nil {
@@ -230,8 +245,13 @@ func (s *Server) serveForwarded(w http.ResponseWriter, r *http.Request) {
 		err = s.serveLocal(w, r, c, a)
 	}
 	if err != nil || !ok {
-		s.log.Debug("declined forwarded request", "err", err)
-		w.Header().Set(notHandledHeader, "1")
-		w.WriteHeader(http.StatusServiceUnavailable)
+		s.decline(w, err)
 	}
+}
+
+// decline notifies the forwarding node that its request was not handled.
+func (s *Server) decline(w http.ResponseWriter, err error) {
+	s.log.Debug("declined forwarded request", "err", err)
+	w.Header().Set(notHandledHeader, "1")
+	w.WriteHeader(http.StatusServiceUnavailable)
 }

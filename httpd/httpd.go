@@ -14,7 +14,9 @@
 // GET /events is a stream of server-sent events that tell a client when its mailbox has changed.
 // With the query "unread", it also has the unread counts of the mailboxes that are shared with the user.
 //
-// All routes are protected against cross-site request forgery, and only POST requests have a body.
+// CalDAV and CardDAV clients have no session, and send a password with each request; see Route.Basic.
+//
+// All other routes are protected against cross-site request forgery, and only POST requests have a body.
 // Request headers are limited to 64 KiB, and event streams to 5,000 per node and 20 per account.
 package httpd
 
@@ -30,6 +32,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/keylimit"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/mailbox"
 )
@@ -90,6 +93,8 @@ type Server struct {
 	baseCtx        context.Context // parent of all request contexts
 	cancel         context.CancelFunc
 
+	basicRequests *keylimit.Limiter[covey.AccountID]
+
 	streams      streamLimiter
 	relays       relayPool
 	unread       unreadHub
@@ -120,6 +125,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.baseCtx, s.cancel = context.WithCancel(context.Background())
 	s.streamCtx, s.closeStreams = context.WithCancel(s.baseCtx)
+	s.basicRequests = keylimit.New[covey.AccountID](maxBasicRequests, basicQueueTimeout)
 	s.streams.perAccount = make(map[covey.AccountID]int)
 	s.relays = relayPool{ctx: s.streamCtx, nodes: cfg.Nodes, open: make(map[covey.NodeID]*relay)}
 	s.unread = unreadHub{s: s, counters: make(map[covey.AccountID]*unreadCounter)}

@@ -49,7 +49,9 @@ func (p *proxiedLimit) admit(w http.ResponseWriter, r *http.Request) (_ *http.Re
 		p.limitLog.Exceeded(p.s.log, "[limits] per_address", int64(conn.PerAddr()), "listener", Service, "remote", remote)
 		lang := browserLanguage(r)
 		text := lang.T("Too many requests from your address (limit: {limit} at a time)", strconv.Itoa(conn.PerAddr()))
-		http.Error(w, text, http.StatusServiceUnavailable)
+		retryLater(w, text)
+	} else {
+		retryLater(w, "the request was canceled") // the default status 200 would acknowledge a write
 	}
 	return nil, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/mailbox"
 )
 
 // Errors passed to Route.Error.
@@ -31,6 +32,15 @@ type Route struct {
 	// return an error only before it has written or changed anything: the request may be retried.
 	Leader func(http.ResponseWriter, *http.Request, *Claim) error
 
+	// Basic replaces Handler and Leader for CalDAV and CardDAV. The node that receives a request verifies
+	// its Basic credentials, ignoring any cookie, and the function runs on the leader node of that account.
+	// The request has its body whatever the method, and the function must limit its size. A forwarded
+	// request has only the headers that WebDAV uses, and no path values.
+	//
+	// The function may return an error only before it has written to w. The response is then status 503.
+	// Before that, a read is retried if the error is Unavailable, and a write if it is storage.ErrMoved.
+	Basic func(w http.ResponseWriter, r *http.Request, a directory.Account, mail *mailbox.Account) error
+
 	// Error writes the response for one of the errors above. If it is nil, the Error function of the
 	// route "/" is used, or else a plain text response.
 	Error func(http.ResponseWriter, *http.Request, error)
@@ -51,6 +61,9 @@ type Route struct {
 // Register adds routes. It must be called before Serve and ServePeers, and panics if patterns conflict.
 func (s *Server) Register(routes ...Route) {
 	for _, route := range routes {
+		if route.Basic != nil {
+			route.Handler = s.serveBasic
+		}
 		if route.Handler == nil {
 			route.Handler = s.Forward
 		}
@@ -128,18 +141,23 @@ func (s *Server) serveLocal(w http.ResponseWriter, r *http.Request, c Client, a 
 func (s *Server) Handler() http.Handler {
 	guard := http.NewCrossOriginProtection()
 	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.fail(w, r, ErrCrossOrigin) }))
-	return s.limitProxied(dropUnusedBody(guard.Handler(s.requireTLS(s.mux))))
-}
-
-// dropUnusedBody discards the body of any request other than POST. Otherwise http.Request.FormValue
-// would parse it as a form regardless of the method, and spool a large one to disk.
-func dropUnusedBody(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPost {
+	routes := s.requireTLS(s.mux)
+	guarded := guard.Handler(routes)
+	return s.limitProxied(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodPost:
+			guarded.ServeHTTP(w, r)
+		case s.routeOf(r).Basic != nil:
+			// Clients that are built on a browser engine send an Origin of their own. A web page cannot
+			// write with these methods, because the preflight request fails.
+			routes.ServeHTTP(w, r)
+		default:
+			// http.Request.FormValue would parse the body as a form regardless of the method, and spool a
+			// large one to disk.
 			r.Body, r.ContentLength = http.NoBody, 0
+			guarded.ServeHTTP(w, r)
 		}
-		h.ServeHTTP(w, r)
-	})
+	}))
 }
 
 // requireTLS redirects clients to HTTPS unless they may log in over their current connection. It

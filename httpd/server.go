@@ -53,7 +53,7 @@ func (s *Server) trackRequests(h http.Handler) http.Handler {
 		defer s.requests.RUnlock()
 		defer s.logPanic(r)
 		if s.stopped {
-			http.Error(w, "stopping", http.StatusServiceUnavailable)
+			retryLater(w, "stopping")
 			return
 		}
 		if r.ContentLength != 0 {

@@ -146,6 +146,9 @@ func DelegateAttr(a directory.Account) slog.Attr {
 
 // recordLogin adds a successful login to the history of the account, and of its delegate.
 func (s *Service) recordLogin(c Conn, a directory.Account) {
+	if c.Protocol == ProtocolDAV && !s.devices.claim(device{a.ID, c.client(a)}, s.cfg.Now()) {
+		return
+	}
 	s.cfg.History.LoggedIn(a.ID, c.client(a))
 	if a.Delegate != nil {
 		s.cfg.History.LoggedIn(a.Delegate.ID, c.delegateClient(a))

@@ -34,7 +34,7 @@ func newMetrics() *Metrics {
 	m.checks.WithLabelValues("verifier")
 	m.checks.WithLabelValues("hash")
 	// Alerts cannot see the increase that creates a series.
-	for _, protocol := range []string{"api", "imap", ProtocolManageSieve, "pop3", "submission", "web"} {
+	for _, protocol := range []string{"api", ProtocolDAV, "imap", ProtocolManageSieve, "pop3", "submission", "web"} {
 		m.attempts.WithLabelValues(protocol, "limited")
 		m.attempts.WithLabelValues(protocol, "unavailable")
 	}

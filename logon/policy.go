@@ -28,9 +28,9 @@ func isGuess(reason string) bool {
 const ProtocolManageSieve = "managesieve"
 
 // permissionFor returns the protocol that an account or app password must be allowed to use. Mail
-// clients log in to ManageSieve with their IMAP credentials, so it has no permission of its own.
+// clients log in to ManageSieve and DAV with their IMAP credentials, so those have no permission of their own.
 func permissionFor(protocol string) string {
-	if protocol == ProtocolManageSieve {
+	if protocol == ProtocolManageSieve || protocol == ProtocolDAV {
 		return "imap"
 	}
 	return protocol

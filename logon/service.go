@@ -48,6 +48,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/flight"
+	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/logon/history"
 )
 
@@ -121,7 +122,7 @@ func newKey() []byte {
 // A Conn describes the connection on which a login is attempted.
 type Conn struct {
 	Remote   netip.Addr
-	Protocol string // imap, pop3, managesieve, submission or web; used as a metric label, so it must not come from the client
+	Protocol string // imap, pop3, managesieve, submission, dav or web; used as a metric label, so it must not come from the client
 	Session  string // session ID for log lines
 	Secure   bool   // the connection uses TLS, or cleartext logins are allowed
 	TLS      bool
@@ -154,6 +155,7 @@ type Service struct {
 	enabled     accountCache
 	revocations *revocations
 	sessions    *sessions
+	devices     recordedDevices
 	online      onlineSet
 	renewing    sync.Mutex // held while a SCRAM verifier is replaced
 	legacy      legacyVerifiers
@@ -179,6 +181,7 @@ func New(cfg Config) (*Service, error) {
 		abandoned:   abandonedLogins{pending: make(map[abandonedKey]bool)},
 		revocations: newRevocations(cfg.Entries),
 		sessions:    newSessions(),
+		devices:     recordedDevices{at: recent.New[device, time.Time](cfg.Entries)},
 		metrics:     newMetrics(),
 
 		previousInterval: previousInterval,
@@ -317,6 +320,11 @@ func (s *Service) runAttempt(ctx context.Context, c Conn, n loginName, pass stri
 		s.report(ctx, c, n, "unavailable", "the LDAP server is unavailable")
 		s.delayFailure(ctx, start, failures)
 		return directory.Account{}, err
+	case errors.Is(err, errMaybeChanged):
+		failures := s.countGuess(t, pass)
+		s.report(ctx, c, n, "unavailable", errMaybeChanged.Error())
+		s.delayFailure(ctx, start, failures)
+		return directory.Account{}, err
 	case errors.Is(err, errAbandoned):
 		s.finishAbandoned(ctx, c, n, pass, t)
 		return directory.Account{}, err
@@ -403,7 +411,11 @@ func (s *Service) delayFailure(ctx context.Context, start time.Time, failures in
 // verifyPassword looks up the account and checks a password against its app and main passwords.
 func (s *Service) verifyPassword(ctx context.Context, c Conn, n loginName, pass string) (directory.Account, string, error) {
 	return s.withCurrentUser(ctx, n, func(user userRecord) (directory.Account, string, error) {
-		return s.verifyUser(ctx, c, n, user, pass)
+		a, reason, err := s.verifyUser(ctx, c, n, user, pass)
+		if err == nil && reason != "" && c.Protocol == ProtocolDAV {
+			err = s.confirmRejection(ctx, n, user, pass)
+		}
+		return a, reason, err
 	})
 }
 

@@ -42,7 +42,7 @@ const (
 
 // A Client describes how and from where a user logs in.
 type Client struct {
-	Protocol    string     `json:"protocol"` // imap, pop3, managesieve, submission or web
+	Protocol    string     `json:"protocol"` // imap, pop3, managesieve, submission, dav or web
 	Remote      netip.Addr `json:"remote"`   // invalid for a Unix socket
 	TLS         bool       `json:"tls"`
 	AppPassword string     `json:"appPassword,omitempty"` // name of the app password; empty for the main password

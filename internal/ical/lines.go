@@ -7,29 +7,37 @@ import (
 	"strings"
 )
 
-// lines yields the unfolded lines of a text (RFC 5545 section 3.1). They may be longer than maxLine.
-func lines(text string) iter.Seq[string] {
-	if !strings.Contains(strings.TrimSpace(text), "\n") { // the line endings of classic Mac OS
+// lines yields each unfolded line of a text (RFC 5545 section 3.1) with its source, which includes
+// the line ending and any empty lines after it. If lenient is set, the soft line breaks of
+// quoted-printable values are folds too.
+func lines(text string, lenient bool) iter.Seq2[string, string] {
+	if lenient && !strings.Contains(strings.TrimSpace(text), "\n") { // the line endings of classic Mac OS
 		text = strings.ReplaceAll(text, "\r", "\n")
 	}
-	return func(yield func(string) bool) {
-		var u unfolder
-		for line := range strings.SplitSeq(text, "\n") {
-			line = strings.TrimRight(line, "\r")
-			if u.join(line) {
-				continue
+	return func(yield func(string, string) bool) {
+		for rest := text; rest != ""; {
+			source := rest
+			var line string
+			line, rest = cutLine(rest)
+			if isFold(rest) || lenient && strings.HasSuffix(strings.TrimRight(line, " \t"), "=") {
+				u := unfolder{parsed: !lenient}
+				line, rest = u.unfold(line, rest)
 			}
-			if len(u.line) > 0 && !yield(string(u.line)) {
+			rest = strings.TrimLeft(rest, "\r\n")
+			if !yield(line, source[:len(source)-len(rest)]) {
 				return
 			}
-			u = unfolder{line: u.line[:0]}
-			u.add(line)
-		}
-		if len(u.line) > 0 {
-			yield(string(u.line))
 		}
 	}
 }
+
+// cutLine cuts off the first physical line.
+func cutLine(text string) (line, rest string) {
+	line, rest, _ = strings.Cut(text, "\n")
+	return strings.TrimRight(line, "\r"), rest
+}
+
+func isFold(s string) bool { return s != "" && (s[0] == ' ' || s[0] == '\t') }
 
 // An unfolder collects the physical lines of one content line.
 type unfolder struct {
@@ -51,6 +59,19 @@ var (
 	splitEscape = regexp.MustCompile(`=0D\n\s0A|\n\s0D=0A|=[89A-F][0-9A-F]\n\s[89AB][0-9A-F]|\n\s[C-F][0-9A-F]=[89AB]`)
 )
 
+// unfold joins first with the lines of text that continue it.
+func (u *unfolder) unfold(first, text string) (line, rest string) {
+	u.add(first)
+	for text != "" {
+		next, after := cutLine(text)
+		if !u.join(next) {
+			break
+		}
+		text = after
+	}
+	return string(u.line), text
+}
+
 // join adds next if it continues the line, and reports whether it does.
 func (u *unfolder) join(next string) bool {
 	switch {
@@ -58,7 +79,7 @@ func (u *unfolder) join(next string) bool {
 		u.add("=" + next[1:])
 	case u.softBreak && !propertyStart.MatchString(next):
 		u.add(next)
-	case strings.HasPrefix(next, " "), strings.HasPrefix(next, "\t"):
+	case isFold(next):
 		u.add(next[1:])
 	default:
 		return false
@@ -74,16 +95,14 @@ func (u *unfolder) splitsEscape(next string) bool {
 
 func (u *unfolder) add(part string) {
 	start := len(u.line)
-	if start < maxLine {
-		u.line = append(u.line, part...)
-	}
+	u.line = append(u.line, part...)
 	content, marked := strings.CutSuffix(strings.TrimRight(part, " \t"), "=")
-	if marked && !u.parsed && bytes.IndexByte(u.line, ':') >= 0 {
+	if marked && !u.parsed && start < maxLine && bytes.IndexByte(u.line, ':') >= 0 {
 		u.encoding = parseLine(string(u.line)).encoding()
 		u.parsed = true
 	}
 	u.softBreak = marked && u.encoding == quotedPrintable
-	if u.softBreak && start < maxLine {
+	if u.softBreak {
 		u.line = u.line[:start+len(content)]
 	}
 }

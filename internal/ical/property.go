@@ -23,45 +23,60 @@ func (p Property) CommonName() string {
 }
 
 // timeProperties have a single time as their value.
-var timeProperties = []string{"DTSTART", "DTEND", "RECURRENCE-ID"}
+var timeProperties = []string{"DTSTART", "DTEND", "DUE", "RECURRENCE-ID"}
 
-// parseLine parses a content line (RFC 5545 section 3.1). A malformed line yields an empty name.
+// parseLine parses a content line for display. A malformed line yields an empty name.
 func parseLine(line string) Property {
-	line = textclean.Truncate(line, maxLine)
-	p := splitLine(line, 0)
-	if p.Params["TZID"] == "" || !slices.Contains(timeProperties, p.Name) {
-		return p
-	}
-	// An unquoted TZID such as "(UTC+01:00) Berlin" ends at the colon that a time follows.
-	for rest := p.Value; rest != ""; _, rest, _ = strings.Cut(rest, ":") {
-		if _, ok := ParseTime(rest); ok {
-			return splitLine(line, len(line)-len(rest)-1)
-		}
+	l := scanLine(textclean.Truncate(line, maxLine))
+	return l.property()
+}
+
+func (l *Line) property() Property {
+	p := Property{Name: l.Name, Params: make(map[string]string), Value: l.value}
+	for name, source := range l.eachParam {
+		_, value, _ := strings.Cut(source, "=")
+		p.Params[name] = textclean.Truncate(strings.ReplaceAll(value, `"`, ""), maxParam)
 	}
 	return p
 }
 
-// splitLine splits a content line. Colons before the offset minColon do not end the parameters.
-func splitLine(line string, minColon int) Property {
-	i := strings.IndexAny(line, ";:")
-	if i < 0 {
-		return Property{}
+// scanLine parses a content line (RFC 5545 section 3.1). A malformed line yields an empty name.
+func scanLine(line string) Line {
+	l := splitLine(line, 0)
+	hasTimes := slices.Contains(timeProperties, l.Name) || l.Name == "EXDATE" || l.Name == "RDATE"
+	if !hasTimes || !strings.Contains(l.value, ":") || l.Param("TZID") == "" {
+		return l
 	}
-	p := Property{Name: strings.ToUpper(strings.TrimSpace(line[:i])), Params: make(map[string]string)}
+	// An unquoted TZID such as "(UTC+01:00) Berlin" ends at the colon that a time follows.
+	for rest := l.value; rest != "" && len(line)-len(rest) < maxLine; _, rest, _ = strings.Cut(rest, ":") {
+		first, _, _ := strings.Cut(rest[:min(len(rest), maxTime+1)], ",")
+		if _, ok := ParseTime(first); ok {
+			return splitLine(line, len(line)-len(rest)-1)
+		}
+	}
+	return l
+}
+
+// splitLine splits a content line. Colons before the offset minColon do not end the parameters.
+func splitLine(line string, minColon int) Line {
+	nameEnd := strings.IndexAny(line, ";:")
+	if nameEnd < 0 {
+		return Line{}
+	}
+	i := nameEnd
 	for line[i] == ';' {
 		start := i + 1
 		n := paramEnd(line[start:], minColon-start)
 		if n < 0 {
-			return Property{}
+			return Line{}
 		}
 		i = start + n
-		name, value, _ := strings.Cut(line[start:i], "=")
-		name = strings.ToUpper(strings.TrimSpace(name))
-		p.Params[name] = textclean.Truncate(strings.ReplaceAll(value, `"`, ""), maxParam)
 	}
-	p.Value = line[i+1:]
-	return p
+	return Line{Name: keyword(line[:nameEnd]), params: line[nameEnd:i], value: line[i+1:]}
 }
+
+// keyword normalizes a name or an enumerated value.
+func keyword(s string) string { return strings.ToUpper(strings.TrimSpace(s)) }
 
 // paramEnd returns the offset at which a parameter ends, or -1. Its value may be a comma-separated
 // list whose elements are quoted.

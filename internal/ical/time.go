@@ -26,6 +26,9 @@ func ParseTime(s string) (Time, bool) {
 	if len(s) > maxTime {
 		return Time{}, false
 	}
+	if t, ok := parseStandardTime(s); ok {
+		return t, true
+	}
 	m := timePattern.FindStringSubmatch(strings.ToUpper(strings.TrimSpace(s)))
 	if m == nil {
 		return Time{}, false
@@ -52,37 +55,115 @@ func ParseTime(s string) (Time, bool) {
 	return Time{Clock: t.Add(carry), Date: isDate, Local: !isDate && zone == ""}, true
 }
 
-// Durations longer than ten years are treated as invalid.
+// The forms of a time that RFC 5545 allows.
 const (
-	maxDays   = 10 * 366
-	maxLength = maxDays * 24 * time.Hour
+	dateLayout  = "20060102"
+	localLayout = "20060102T150405"
+	utcLayout   = "20060102T150405Z"
 )
 
-// ParseDuration parses a duration (RFC 5545 section 3.3.6) into days and a remainder. It returns
-// zeros if s is invalid.
+// parseStandardTime is the fast path of ParseTime.
+func parseStandardTime(s string) (Time, bool) {
+	if len(s) != len(dateLayout) && len(s) != len(localLayout) && len(s) != len(utcLayout) {
+		return Time{}, false
+	}
+	clock, err := time.Parse(utcLayout[:len(s)], s)
+	return Time{Clock: clock, Date: len(s) == len(dateLayout), Local: len(s) == len(localLayout)}, err == nil
+}
+
+// String returns t in the form of RFC 5545.
+func (t Time) String() string {
+	switch {
+	case t.Date:
+		return t.Clock.Format(dateLayout)
+	case t.Local:
+		return t.Clock.Format(localLayout)
+	}
+	return t.Clock.UTC().Format(utcLayout)
+}
+
+// Times are computed in seconds since 1970, because a time.Duration holds only 292 years.
+const (
+	minute  = 60
+	hour    = 60 * minute
+	day     = 24 * hour
+	forever = 1 << 40 // longer than the time between any two dates
+)
+
+// maxDays is the longest duration that ParseDuration accepts.
+const maxDays = 10 * 366
+
+// ParseDuration parses the length of an event into days and a remainder. It returns zeros if s is
+// invalid, negative or longer than ten years.
 func ParseDuration(s string) (days int, d time.Duration) {
-	s, ok := strings.CutPrefix(strings.TrimPrefix(strings.ToUpper(s), "+"), "P")
-	if !ok {
+	length, _ := parseDuration(s)
+	if length.nominal() < 0 || length.days > maxDays || length.seconds > maxDays*day {
 		return 0, 0
 	}
-	units := map[byte]time.Duration{'H': time.Hour, 'M': time.Minute, 'S': time.Second}
-	n := 0
+	return int(length.days), time.Duration(length.seconds) * time.Second
+}
+
+// A duration is a number of calendar days followed by an exact time (RFC 5545 section 3.3.6).
+type duration struct{ days, seconds int64 }
+
+// nominal returns the length in seconds if every day has 24 hours.
+func (d duration) nominal() int64 { return d.days*day + d.seconds }
+
+var durationUnits = map[byte]duration{'W': {days: 7}, 'D': {days: 1}, 'H': {seconds: hour}, 'M': {seconds: minute}, 'S': {seconds: 1}}
+
+func parseDuration(s string) (duration, bool) {
+	s, negative := strings.CutPrefix(keyword(s), "-")
+	s, ok := strings.CutPrefix(strings.TrimPrefix(s, "+"), "P")
+	if !ok || len(s) > maxTime {
+		return duration{}, false
+	}
+	var d duration
+	var n int64
 	for _, c := range []byte(s) {
-		switch unit := units[c]; {
-		case c >= '0' && c <= '9' && n < 1000:
-			n = 10*n + int(c-'0')
-		case c == 'W':
-			days, n = days+7*n, 0
-		case c == 'D':
-			days, n = days+n, 0
-		case unit > 0:
-			d, n = d+time.Duration(n)*unit, 0
+		switch unit, isUnit := durationUnits[c]; {
+		case c >= '0' && c <= '9' && n < 1e9:
+			n = 10*n + int64(c-'0')
+		case isUnit:
+			d.days += n * unit.days
+			d.seconds += n * unit.seconds
+			n = 0
 		case c != 'T':
-			return 0, 0
-		}
-		if d > maxLength || days > maxDays {
-			return 0, 0
+			return duration{}, false
 		}
 	}
-	return days, d
+	if d.nominal() > forever/4 {
+		return duration{}, false
+	}
+	if negative {
+		d = duration{-d.days, -d.seconds}
+	}
+	return d, n == 0
+}
+
+// A period is one value of a property that holds times. Only a PERIOD has an end or a length (RFC 5545
+// section 3.3.9).
+type period struct {
+	start, end        Time
+	length            duration
+	hasEnd, hasLength bool
+}
+
+// periods yields the comma-separated times of a line, and whether each is valid.
+func (l *Line) periods(yield func(period, bool) bool) {
+	for text := range strings.SplitSeq(l.value, ",") {
+		if strings.TrimSpace(text) != "" && !yield(parsePeriod(text)) {
+			return
+		}
+	}
+}
+
+func parsePeriod(text string) (p period, ok bool) {
+	start, end, isPeriod := strings.Cut(text, "/")
+	p.start, ok = ParseTime(start)
+	if !ok || !isPeriod {
+		return p, ok
+	}
+	p.end, p.hasEnd = ParseTime(end)
+	p.length, p.hasLength = parseDuration(end)
+	return p, p.hasEnd || p.hasLength
 }

@@ -29,7 +29,6 @@ const (
 	maxZones  = 20
 	maxGuests = 500  // generous, because the user may be anywhere in the list
 	maxUID    = 1000 // bytes; a longer UID is dropped, since a truncated one matches nothing
-	maxDepth  = 10   // nesting of components
 )
 
 // An Event is a VEVENT component.

@@ -12,7 +12,7 @@ import (
 // A parser reads a file line by line.
 type parser struct {
 	method string
-	stack  []string // the open components, outermost first
+	open   ical.Nesting
 	events []rawEvent
 	zones  ical.Zones // by name
 
@@ -45,7 +45,7 @@ func (p *parser) line(prop ical.Property) {
 	case "END":
 		p.end(strings.ToUpper(prop.Value))
 	default:
-		switch component := p.current(); {
+		switch component := p.open.Current(); {
 		case component == "VCALENDAR" && prop.Name == "METHOD":
 			p.method = strings.ToUpper(prop.Value)
 		case component == "VEVENT" && p.event != nil:
@@ -59,16 +59,9 @@ func (p *parser) line(prop ical.Property) {
 	}
 }
 
-// current returns the name of the innermost open component.
-func (p *parser) current() string {
-	if len(p.stack) == 0 {
-		return ""
-	}
-	return p.stack[len(p.stack)-1]
-}
-
 func (p *parser) begin(name string) {
-	if len(p.stack) == maxDepth { // no supported component is nested this deeply
+	parent := p.open.Current()
+	if !p.open.Begin(name) {
 		return
 	}
 	switch {
@@ -77,17 +70,15 @@ func (p *parser) begin(name string) {
 		p.event = &p.events[len(p.events)-1]
 	case name == "VTIMEZONE" && len(p.zones) < maxZones:
 		p.zone = new(ical.Zone)
-	case (name == "STANDARD" || name == "DAYLIGHT") && p.current() == "VTIMEZONE" && p.zone != nil:
+	case (name == "STANDARD" || name == "DAYLIGHT") && parent == "VTIMEZONE" && p.zone != nil:
 		p.rule = ical.NewZoneRule(name)
 	}
-	p.stack = append(p.stack, name)
 }
 
 func (p *parser) end(name string) {
-	if len(p.stack) == 0 || p.current() != name { // the length check keeps an END without a name from matching an empty stack
+	if !p.open.End(name) {
 		return
 	}
-	p.stack = p.stack[:len(p.stack)-1]
 	switch name {
 	case "VEVENT":
 		p.event = nil

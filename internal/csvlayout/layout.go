@@ -6,7 +6,10 @@ package csvlayout
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/covey-mail/covey/internal/textclean"
 )
 
 // maxPreamble limits the rows before the header, such as a title or Excel's "sep=;".
@@ -18,6 +21,7 @@ type Layout struct {
 	FirstRow int      // index of the first row that can be a contact
 
 	kinds       []Kind
+	sample      [][]string // the first rows after the header
 	knownNames  int
 	addressRows int
 }
@@ -26,6 +30,7 @@ type Layout struct {
 func Detect(rows [][]string) *Layout {
 	l := findHeader(rows)
 	rows = rows[l.FirstRow:]
+	l.sample = rows
 	for _, row := range rows {
 		for len(l.kinds) < len(row) {
 			l.kinds = append(l.kinds, Unknown)
@@ -54,6 +59,16 @@ func (l *Layout) Kind(column int) Kind {
 		return Unknown
 	}
 	return l.kinds[column]
+}
+
+// Name returns the name of a column for a report, or else its position, as in "#3".
+func (l *Layout) Name(column int) string {
+	const limit = 80
+	name := ""
+	if column < len(l.Header) {
+		name = textclean.Line(l.Header[column], limit)
+	}
+	return cmp.Or(name, "#"+strconv.Itoa(column+1))
 }
 
 // HasKnownNames reports whether any column was recognized by its name.

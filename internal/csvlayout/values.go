@@ -106,3 +106,25 @@ func (l *Layout) guessPhone(rows [][]string) {
 		l.kinds[found[0]] = Phone
 	}
 }
+
+// Separator separates multiple values in one field of Google's exports.
+const Separator = ":::"
+
+// NameParts holds a row's first value for each kind of column that can supply the name.
+type NameParts [Company + 1]string
+
+// familyFirst matches names in the scripts that put the family name first.
+var familyFirst = regexp.MustCompile(`^[\p{Han}\p{Hangul}][\p{Han}\p{Hangul}\p{Hiragana}\p{Katakana}ー]*$`)
+
+// FullName joins the parts from Prefix to Suffix.
+func (n NameParts) FullName() string {
+	given, family := n[Given], n[Family]
+	from := Prefix
+	switch {
+	case strings.HasPrefix(family, given+" "): // "Name" was the whole name after all
+		from = Family
+	case familyFirst.MatchString(family + given):
+		n[Given], n[Family] = family, given
+	}
+	return strings.Join(strings.Fields(strings.Join(n[from:Suffix+1], " ")), " ")
+}

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/covey-mail/covey/internal/charset"
+	"github.com/covey-mail/covey/internal/csvlayout"
 )
 
 // A Property is one unfolded line of a card. Its fields are read-only; see WithValue.
@@ -18,6 +19,8 @@ type Property struct {
 	Group string // "item1" in "item1.EMAIL"
 	Name  string // in uppercase
 	Value string // as written; see Text
+
+	Truncated bool // the line reached the limit given to Scan
 
 	params string // as written, each after a semicolon
 	raw    string // the folded line with its line end, or "" if the property is new or edited
@@ -35,6 +38,9 @@ func NewText(name, text string) Property { return Property{Name: name, Value: Es
 
 // WithValue returns p with another value, which is already escaped.
 func (p Property) WithValue(value string) Property {
+	if p.isEncodedText() {
+		p = p.without([]string{"ENCODING", "CHARSET"}, nil)
+	}
 	p.Value = value
 	p.raw = ""
 	return p
@@ -80,11 +86,16 @@ func splitUnquoted(s string, separator byte) (parts []string) {
 
 // String returns the unfolded line.
 func (p Property) String() string {
-	return strings.TrimPrefix(p.Group+".", ".") + p.Name + p.params + ":" + p.Value
+	name := p.Name
+	if name == appleLabel {
+		name = "X-ABLabel" // not every client ignores case
+	}
+	return strings.TrimPrefix(p.Group+".", ".") + name + p.params + ":" + p.Value
 }
 
 var (
 	paramDecoder = strings.NewReplacer(`"`, "", "^n", "\n", "^'", `"`, "^^", "^") // RFC 6868
+	paramEncoder = strings.NewReplacer("\n", "^n", `"`, "^'", "^", "^^")
 	encodings    = []string{"QUOTED-PRINTABLE", "BASE64", "8BIT", "7BIT"}
 )
 
@@ -149,6 +160,38 @@ func (p Property) Rank() int {
 	return rank
 }
 
+// IsFax reports whether a TEL property is only a fax number.
+func (p Property) IsFax() bool { return csvlayout.IsFax(p.params) }
+
+// without returns p without some parameters, and without some values of TYPE.
+func (p Property) without(names, types []string) Property {
+	var b strings.Builder
+	for _, text := range splitUnquoted(p.params, ';') {
+		switch param := parseParam(text); {
+		case text == "", slices.Contains(names, param.Name):
+		case param.Name != "TYPE":
+			b.WriteString(";" + text)
+		default:
+			for _, value := range param.Values {
+				if !containsFold(types, value) {
+					b.WriteString(";TYPE=" + encodeParam(value))
+				}
+			}
+		}
+	}
+	p.params = b.String()
+	p.raw = ""
+	return p
+}
+
+func encodeParam(value string) string {
+	value = paramEncoder.Replace(value)
+	if strings.ContainsAny(value, ",;:") {
+		return `"` + value + `"`
+	}
+	return value
+}
+
 func (p Property) isPrintable() bool {
 	return strings.Contains(strings.ToUpper(p.params), "QUOTED-PRINTABLE")
 }
@@ -159,6 +202,8 @@ func (p Property) isBase64() bool { return p.has("ENCODING", "B") || p.has("ENCO
 var textProperties = []string{"FN", "N", "ORG", "NICKNAME", "EMAIL", "TEL", "NOTE", "ADR", "LABEL", "TITLE", "ROLE", "CATEGORIES"}
 
 func (p Property) isBinary() bool { return p.isBase64() && !slices.Contains(textProperties, p.Name) }
+
+func (p Property) isEncodedText() bool { return p.isPrintable() || p.isBase64() && !p.isBinary() }
 
 // Decode returns the value in UTF-8 without a transfer encoding, but still with its escapes. Binary
 // values stay in base64. It also reports whether it had to assume a charset.

@@ -2,33 +2,42 @@ package vcard
 
 import (
 	"cmp"
-	"regexp"
+	"errors"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/covey-mail/covey/internal/csvlayout"
-	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/internal/vcard"
 )
 
-// googleSeparator separates multiple values in one field.
-const googleSeparator = ":::"
+func readCSV(file *vcard.File, report *Report, yield func(Card) error) (err error) {
+	var t table
+	report.AssumedCharset, err = file.Rows(func(layout *csvlayout.Layout, row []string) error {
+		t.layout = layout
+		return yield(t.card(row))
+	})
+	report.OmittedColumns = strings.Join(t.omittedNames(), "\n")
+	if format, ok := errors.AsType[vcard.FormatError](err); ok {
+		return FormatError(format)
+	}
+	return err
+}
 
 // A table converts CSV rows to cards, and records the columns whose values it leaves out.
 type table struct {
 	layout  *csvlayout.Layout
-	omitted [maxColumns]bool
+	omitted [vcard.MaxColumns]bool
 }
 
 func (t *table) card(row []string) Card {
 	var b builder
-	var names nameParts
+	var names csvlayout.NameParts
 	var rest []int // columns that are omitted unless their value ends up in the name
-	rank := unranked
+	rank := vcard.Unranked
 	for i, value := range row {
 		switch kind := t.layout.Kind(i); {
 		case kind == csvlayout.EmailLabel:
-			rank = unranked
+			rank = vcard.Unranked
 			if strings.HasPrefix(value, "*") {
 				rank = 1
 			}
@@ -36,18 +45,18 @@ func (t *table) card(row []string) Card {
 		case kind == csvlayout.Email:
 			b.addAddresses(value, rank)
 		case kind == csvlayout.Unknown && csvlayout.IsAddress(value):
-			b.addAddresses(value, unranked+1)
+			b.addAddresses(value, vcard.Unranked+1)
 		case kind == csvlayout.EmailDisplay:
 			if at := strings.LastIndexByte(value, '('); at >= 0 && len(b.addresses) == 0 && strings.Contains(value[at:], "@") {
-				b.addresses.add(strings.Trim(value[at:], "() "), unranked)
+				b.addresses.add(strings.Trim(value[at:], "() "), vcard.Unranked)
 			}
 		case kind == csvlayout.Phone, kind == csvlayout.Fax:
 			numbers := &b.phones
 			if t.labeledFax(row, i) {
 				numbers = &b.faxes
 			}
-			for phone := range strings.SplitSeq(value, googleSeparator) {
-				numbers.add(strings.TrimSpace(phone), unranked)
+			for phone := range strings.SplitSeq(value, csvlayout.Separator) {
+				numbers.add(strings.TrimSpace(phone), vcard.Unranked)
 			}
 		case kind == csvlayout.Note:
 			b.addNote(value)
@@ -58,7 +67,7 @@ func (t *table) card(row []string) Card {
 			t.omitted[i] = !csvlayout.IsPlaceholder(value)
 		}
 	}
-	b.fullName = names.fullName()
+	b.fullName = names.FullName()
 	b.displayName = names[csvlayout.DisplayName]
 	b.company = names[csvlayout.Company]
 	b.nickname = names[csvlayout.Nickname]
@@ -81,42 +90,19 @@ func (t *table) labeledFax(row []string, i int) bool {
 
 func (t *table) omittedNames() (names []string) {
 	for i, omitted := range t.omitted {
-		if !omitted {
-			continue
+		if omitted {
+			names = append(names, t.layout.Name(i))
 		}
-		name := ""
-		if i < len(t.layout.Header) {
-			name = textclean.Line(t.layout.Header[i], maxFieldName)
-		}
-		names = append(names, cmp.Or(name, "#"+strconv.Itoa(i+1)))
 	}
 	return names
 }
 
 func (b *builder) addAddresses(field string, rank int) {
-	for address := range strings.SplitSeq(field, googleSeparator) {
+	for address := range strings.SplitSeq(field, csvlayout.Separator) {
 		if !strings.HasPrefix(strings.ToLower(address), "/o=") { // skip Exchange's internal X.500 addresses
-			b.addresses.add(withoutScheme(strings.TrimSpace(address), "mailto:"), rank)
+			b.addresses.add(vcard.WithoutScheme(strings.TrimSpace(address), "mailto:"), rank)
 		}
 	}
-}
-
-// nameParts holds a row's first value for each kind of column that can supply the name.
-type nameParts [csvlayout.Company + 1]string
-
-// familyFirst matches names in the scripts that put the family name first.
-var familyFirst = regexp.MustCompile(`^[\p{Han}\p{Hangul}][\p{Han}\p{Hangul}\p{Hiragana}\p{Katakana}ー]*$`)
-
-func (n nameParts) fullName() string {
-	given, family := n[csvlayout.Given], n[csvlayout.Family]
-	from := csvlayout.Prefix
-	switch {
-	case strings.HasPrefix(family, given+" "): // "Name" was the whole name after all
-		from = csvlayout.Family
-	case familyFirst.MatchString(family + given):
-		n[csvlayout.Given], n[csvlayout.Family] = family, given
-	}
-	return singleSpaced(strings.Join(n[from:csvlayout.Suffix+1], " "))
 }
 
 func singleSpaced(s string) string { return strings.Join(strings.Fields(s), " ") }

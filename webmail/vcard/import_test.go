@@ -13,6 +13,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
+const sniffSize = 64 << 10 // the bytes from which the format is detected
+
 func importAll(r io.Reader) (list []Card, err error) {
 	_, err = Import(r, func(c Card) error {
 		list = append(list, c)

@@ -15,16 +15,11 @@
 package vcard
 
 import (
-	"bufio"
-	"bytes"
 	"io"
-	"regexp"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/internal/vcard"
 )
 
 const (
@@ -54,37 +49,19 @@ func Write(w io.Writer, c Card) error {
 	if name == "" && len(c.Addresses) > 0 {
 		name = c.Addresses[0]
 	}
-	line("N", ";"+escape(name)+";;;") // the family name is not known separately
-	line("FN", escape(name))
+	line("N", ";"+vcard.Escape(name)+";;;") // the family name is not known separately
+	line("FN", vcard.Escape(name))
 	for _, a := range c.Addresses {
-		line("EMAIL;TYPE=INTERNET", escape(a))
+		line("EMAIL;TYPE=INTERNET", vcard.Escape(a))
 	}
 	for _, p := range c.Phones {
-		line("TEL", escape(p))
+		line("TEL", vcard.Escape(p))
 	}
-	line("NOTE", escape(c.Note))
+	line("NOTE", vcard.Escape(c.Note))
 	line("END", "VCARD")
 	_, err := io.WriteString(w, b.String())
 	return err
 }
-
-var (
-	escaper   = strings.NewReplacer(`\`, `\\`, ";", `\;`, ",", `\,`, "\r\n", `\n`, "\n", `\n`, "\r", `\n`)
-	unescaper = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\N`, "\n", `\;`, ";", `\,`, ",", `\:`, ":")
-)
-
-func escape(s string) string { return escaper.Replace(s) }
-
-// unescape reads a value of a card in the given version. In 2.1 a backslash escapes only a semicolon.
-func unescape(s, version string) string {
-	if version == "2.1" {
-		return strings.ReplaceAll(s, `\;`, ";")
-	}
-	return unescaper.Replace(s)
-}
-
-// sniffSize is the number of leading bytes used to detect a file's format.
-const sniffSize = 64 << 10
 
 // A FormatError explains to the user why a file cannot be read.
 type FormatError string
@@ -93,9 +70,7 @@ type FormatError string
 func (e FormatError) Error() string { return string(e) }
 
 // ErrUnknownFormat is the error for a file that is neither vCards nor CSV with an address column.
-const ErrUnknownFormat FormatError = "The file has no vCards, and no CSV header row with an email column. Export your contacts as vCard (.vcf) or CSV."
-
-var beginsCard = regexp.MustCompile(`(?i)(?:^|[\r\n])[ \t]*BEGIN[ \t]*:[ \t]*VCARD`)
+const ErrUnknownFormat FormatError = FormatError(vcard.ErrUnknownFormat)
 
 // A Report describes how a file was read.
 type Report struct {
@@ -112,45 +87,13 @@ type Report struct {
 // in the Windows code page of its header's language, or have no header. Each non-empty CSV row
 // becomes a card. It returns a FormatError, or an error from r or yield.
 func Import(r io.Reader, yield func(Card) error) (report Report, _ error) {
-	in := bufio.NewReaderSize(fromUTF16(r), sniffSize)
-	start, err := in.Peek(sniffSize)
-	if err != nil && err != io.EOF {
-		return report, err
+	file, err := vcard.Open(r)
+	switch {
+	case err != nil:
+	case file.CSV:
+		err = readCSV(file, &report, yield)
+	default:
+		err = readCards(file, &report, yield)
 	}
-	if rest, ok := bytes.CutPrefix(start, []byte(bom)); ok {
-		start = rest
-		_, _ = in.Discard(len(bom)) // cannot fail: the bytes are buffered
-	}
-	// A note in a CSV file can contain a vCard, so the format that appears first wins.
-	if at := beginsCard.FindIndex(start); at != nil {
-		if _, layout := findLayout(start[:at[0]]); layout == nil || !layout.HasKnownNames() {
-			err = readCards(in, &report, yield)
-			return report, err
-		}
-	}
-	err = readCSV(in, start, &report, yield)
 	return report, err
 }
-
-const bom = "\ufeff"
-
-// fromUTF16 converts r to UTF-8 if it is in UTF-16. Without a byte order mark, it detects UTF-16 by
-// the zero byte in the first character, which is ASCII in both vCard and CSV.
-func fromUTF16(r io.Reader) io.Reader {
-	in := bufio.NewReader(r)
-	start, err := in.Peek(2)
-	order := unicode.LittleEndian
-	switch {
-	case err != nil: // io.EOF included
-		return io.MultiReader(bytes.NewReader(start), failingReader{err})
-	case start[0] == 0, string(start) == "\xfe\xff":
-		order = unicode.BigEndian
-	case start[1] != 0 && string(start) != "\xff\xfe":
-		return in
-	}
-	return transform.NewReader(in, unicode.UTF16(order, unicode.UseBOM).NewDecoder())
-}
-
-type failingReader struct{ err error }
-
-func (r failingReader) Read([]byte) (int, error) { return 0, r.err }

@@ -6,11 +6,10 @@ import (
 	"strings"
 )
 
-const beginLine, endLine = "BEGIN:VCARD", "END:VCARD"
-
 // A lineReader reads the lines of vCards, and unfolds them.
 type lineReader struct {
 	r         *bufio.Reader
+	limit     int    // bytes kept per line
 	lookahead string // a line that has been read but not yet returned
 	gap       bool   // an empty line preceded the lookahead line
 	joined    string // what followed END:VCARD on the same line
@@ -18,43 +17,51 @@ type lineReader struct {
 	indent    string // indentation of the last BEGIN line; a pasted card has it on every line
 }
 
-// next returns the next unfolded line, or io.EOF.
-func (l *lineReader) next() (string, error) {
+// next returns the next property, or io.EOF. A malformed line has no name, and is its own value.
+func (l *lineReader) next() (Property, error) {
 	if err := l.read(); err != nil {
-		return "", err
+		return Property{}, err
 	}
 	line := []byte(l.lookahead)
-	head, _, _ := strings.Cut(l.lookahead, ":")
-	printable := strings.Contains(strings.ToUpper(head), "QUOTED-PRINTABLE")
+	head := parseProperty(l.lookahead)
+	printable, binary := head.isPrintable(), head.isBinary()
+	var raw strings.Builder
 	for {
-		softBreak := printable && strings.HasSuffix(strings.TrimRight(l.lookahead, " \t"), "=")
+		last := l.lookahead
+		if raw.Len() < l.limit {
+			raw.WriteString(last + "\r\n")
+		}
 		l.lookahead = ""
 		if err := l.read(); err == io.EOF {
-			return string(line), nil
+			break
 		} else if err != nil {
-			return "", err
+			return Property{}, err
 		}
-		var more string
-		switch {
-		case softBreak && !l.gap && !isLine(l.lookahead, endLine): // phones end a value with "=" if its text ends with a line break
+		more, folded := continuation(l.lookahead)
+		if printable && !l.gap && endsInSoftBreak(last, l.lookahead) {
 			more = "\n" + l.lookahead // the quoted-printable decoder joins the lines
-		case l.lookahead[0] == ' ' || l.lookahead[0] == '\t':
-			more = l.lookahead[1:]
-		default:
-			return string(line), nil
+		} else if binary && !l.gap && !strings.ContainsAny(l.lookahead, ": \t") {
+			more = l.lookahead // some phones do not indent base64
+		} else if !folded {
+			break
 		}
-		line = append(line, more[:min(len(more), maxLine-len(line))]...)
+		line = append(line, more[:min(len(more), l.limit-len(line))]...)
 	}
+	p := parseProperty(string(line))
+	if p.Name == "" {
+		p = Property{Value: string(line)}
+	}
+	p.raw = raw.String()
+	p.Truncated = len(line) == l.limit
+	return p, nil
 }
-
-func isLine(line, want string) bool { return strings.EqualFold(strings.TrimSpace(line), want) }
 
 // read fills lookahead with the next non-empty line, unless it is already filled.
 func (l *lineReader) read() (err error) {
 	for l.gap = false; l.lookahead == ""; {
 		line := l.joined
 		if l.joined = ""; line == "" {
-			if line, err = readLine(l.r); err != nil {
+			if line, err = readLine(l.r, l.limit); err != nil {
 				return err
 			}
 		}
@@ -71,8 +78,8 @@ func (l *lineReader) read() (err error) {
 	return nil
 }
 
-// readLine returns the first maxLine bytes of the next line.
-func readLine(r *bufio.Reader) (string, error) {
+// readLine returns the first limit bytes of the next line.
+func readLine(r *bufio.Reader, limit int) (string, error) {
 	var line []byte
 	for {
 		c, err := r.ReadByte()
@@ -83,7 +90,7 @@ func readLine(r *bufio.Reader) (string, error) {
 			return "", err
 		case c == '\n' || c == '\r':
 			return string(line), finishLineEnd(r, c)
-		case len(line) < maxLine:
+		case len(line) < limit:
 			line = append(line, c)
 		}
 	}

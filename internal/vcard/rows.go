@@ -15,10 +15,13 @@ import (
 	"github.com/covey-mail/covey/internal/csvlayout"
 )
 
+// MaxColumns is the number of columns that are read from a CSV file.
+const MaxColumns = 1000
+
 const (
-	maxColumns = 1000
-	maxRow     = 1 << 20 // bytes kept per row
-	maxSample  = 1000    // rows used to detect the layout
+	maxField  = 64 << 10 // bytes kept per field
+	maxRow    = 1 << 20  // bytes kept per row
+	maxSample = 1000     // rows used to detect the layout
 )
 
 // findLayout returns the delimiter that yields the best layout for the start of a file. The layout
@@ -34,33 +37,31 @@ func findLayout(start []byte) (delimiter byte, best *csvlayout.Layout) {
 	return delimiter, best
 }
 
-// readCSV reads the contacts in r, whose first bytes are start.
-func readCSV(r *bufio.Reader, start []byte, report *Report, yield func(Card) error) error {
+// Rows calls yield for each row of a CSV file that is neither empty nor a header. It reports whether
+// it had to assume a charset.
+func (f *File) Rows(yield func(*csvlayout.Layout, []string) error) (assumed bool, err error) {
+	r, start := f.Reader, f.start
 	if name := csvlayout.Charset(start); name != "" {
 		start = []byte(charset.Text(string(start), name))
 		r = bufio.NewReader(transform.NewReader(r, charset.NewDecoder(name)))
 	}
 	delimiter, layout := findLayout(start)
 	if layout == nil {
-		return ErrUnknownFormat
+		return false, ErrUnknownFormat
 	}
 	rows := rowReader{r: r, delimiter: delimiter}
-	t := table{layout: layout}
-	var err error
 	for n := 0; err == nil; n++ {
 		var row []string
 		row, err = rows.next()
 		empty := !slices.ContainsFunc(row, func(s string) bool { return s != "" })
 		if n >= layout.FirstRow && !empty && !slices.Equal(row, layout.Header) { // the header is repeated in concatenated files
-			err = yield(t.card(row))
+			err = yield(layout, row)
 		}
 	}
-	report.AssumedCharset = rows.assumed
-	report.OmittedColumns = strings.Join(t.omittedNames(), "\n")
 	if err == io.EOF {
-		return nil
+		err = nil
 	}
-	return err
+	return rows.assumed, err
 }
 
 // A rowReader reads CSV (RFC 4180). Unlike encoding/csv it bounds the size of a row, accepts CR as a
@@ -91,12 +92,12 @@ func (r *rowReader) next() (row []string, err error) {
 	}
 	for size, last := 0, false; !last; {
 		var field []byte
-		limit := min(maxLine, maxRow-size)
+		limit := min(maxField, maxRow-size)
 		if field, last, err = r.field(limit); err != nil {
 			return nil, err
 		}
 		r.assumed = r.assumed || len(field) < limit && !utf8.Valid(field) // truncation may split a character
-		if size += len(field); len(row) < maxColumns {
+		if size += len(field); len(row) < MaxColumns {
 			row = append(row, strings.TrimSpace(charset.Text(string(bytes.TrimPrefix(field, []byte(bom))), "")))
 		}
 	}

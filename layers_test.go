@@ -45,6 +45,7 @@ var layers = map[string]int{
 	"transfer":                    5,
 	"backup":                      6,
 	"junk":                        6,
+	"internal/service/collection": 4,
 	"internal/service/copier":     6,
 	"internal/service/unattended": 6,
 	"backup/restore":              7,
@@ -134,7 +135,7 @@ var layers = map[string]int{
 // internalGroups gives the range of heights for each group of packages in internal. Every other
 // package there is a leaf: it has height 1, and imports only other leaves and the root package.
 var internalGroups = map[string]struct{ lowest, highest int }{
-	"service": {5, 6},  // built on the mail services, and below the front ends
+	"service": {4, 6},  // built on storage or the mail services, and below the front ends
 	"admin":   {8, 11}, // built on node/admin, and shared by the node, the console and the CLI
 }
 

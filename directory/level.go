@@ -118,3 +118,6 @@ const LevelOffice = feature.LevelOffice
 
 // LevelRoutes adds the route table, accounts on the old server of a split domain, and journal entries.
 const LevelRoutes = feature.LevelRoutes
+
+// LevelCollections adds calendars and address books.
+const LevelCollections = feature.LevelCollections

@@ -173,6 +173,8 @@ func retryableIfChunksExpired(cmd storage.Command, err error) error {
 	switch c := cmd.(type) {
 	case storage.Deliver:
 		body = c.Body
+	case storage.WriteObjects:
+		body = c.Body
 	case storage.Append:
 		body = c.Body
 	}

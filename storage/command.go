@@ -462,6 +462,8 @@ func PayloadSize(cmd Command) int {
 		return len(c.Body.Inline) + len(c.Summary)
 	case MoveBody:
 		return len(c.Body.Inline) + len(c.Summary)
+	case WriteObjects:
+		return len(c.Body.Inline) + len(c.Summary)
 	case MoveRows:
 		return len(c.Rows)
 	case Import:

@@ -43,6 +43,8 @@ func Decode(b []byte) (Command, error) {
 		c = r.commandV14(r.Byte())
 	case version15:
 		c = r.commandV15(r.Byte())
+	case version16:
+		c = r.commandV16(r.Byte())
 	default:
 		r.Fail("unknown command version")
 	}

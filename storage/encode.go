@@ -32,6 +32,7 @@ import (
 //     Undelete.KeepIdentical (encode_retained.go).
 //   - Version 14 adds Undelete.ToInbox (encode_retained.go).
 //   - Version 15 adds Deliver.Journal (encode_journal.go).
+//   - Version 16 adds WriteObjects (encode_objects.go).
 const (
 	version1  = 1
 	version2  = 2
@@ -48,6 +49,7 @@ const (
 	version13 = 13
 	version14 = 14
 	version15 = 15
+	version16 = 16
 )
 
 // Deliver flags. From version 2 on, they are stored in the byte after the command type.
@@ -134,6 +136,8 @@ func sizeHint(c Command) int {
 		return 256 + len(c.Heading) + len(c.Summary) + len(c.Body.Inline)
 	case MoveBody:
 		return 256 + len(c.Heading) + PayloadSize(c)
+	case WriteObjects:
+		return 256 + len(c.Edits)*(maxPrefix+512) + PayloadSize(c)
 	case Import:
 		return 512 + len(c.Prefix) + len(c.Heading) + len(c.Summary) + len(c.Body.Inline)
 	}

@@ -11,8 +11,13 @@ func (m *machine) importMailbox(c *ImportMailbox, r *Result) error {
 	if c.ModSeq > MaxImportModSeq {
 		return covey.Errorf(covey.Invalid, "MODSEQ %d is too high, at most %d", c.ModSeq, uint64(MaxImportModSeq))
 	}
-	create := CreateMailbox{Account: c.Account, Name: c.Name, Use: c.Use, Time: c.Time, IfMissing: true, Most: c.Most}
-	if err := m.create(&create, r); err != nil {
+	var err error
+	if c.Use == Collection {
+		err = m.importCollection(c, r)
+	} else {
+		err = m.create(&CreateMailbox{Account: c.Account, Name: c.Name, Use: c.Use, Time: c.Time, IfMissing: true, Most: c.Most}, r)
+	}
+	if err != nil {
 		return err
 	}
 	mb := m.t.mailbox(r.Mailbox.ID)

@@ -18,7 +18,7 @@ import (
 type ImportMailbox struct {
 	Account     covey.AccountID
 	Name        string
-	Use         SpecialUse // ignored if the mailbox already has a special use
+	Use         SpecialUse // ignored if the mailbox already has a special use; Collection requires directory.LevelCollections
 	UIDValidity uint32
 	UIDNext     covey.UID
 	ModSeq      covey.ModSeq // HIGHESTMODSEQ on the old server, or 0 if unknown; at most MaxImportModSeq

@@ -106,6 +106,8 @@ func trailingBodyLen(cmd Command) int {
 		return len(c.Body.Inline)
 	case Import:
 		return len(c.Body.Inline)
+	case WriteObjects:
+		return len(c.Body.Inline)
 	case MoveBody:
 		return len(c.Body.Inline)
 	}
@@ -272,7 +274,9 @@ func (m *machine) count(mb *mailbox, msg *Message, sign int) {
 	size := int64(sign) * msg.Size
 	mb.Messages += uint32(sign)
 	mb.Bytes += size
-	a.messages += int64(sign)
+	if !isObjectPrefix(msg.Prefix) {
+		a.messages += int64(sign)
+	}
 	a.bytes += size
 	m.countFlags(mb, msg.Flags.System, sign)
 	m.t.countsChanged(mb)

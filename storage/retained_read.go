@@ -29,6 +29,7 @@ type RetainedQuery struct {
 	After   uint64 // continue after the entry with this ID; 0 starts at the beginning
 	Newest  bool   // descending order
 	Limit   int
+	Kind    RetainedKind
 }
 
 func (s *shard) Retained(q RetainedQuery) ([]Retained, error) {
@@ -39,7 +40,11 @@ func (s *shard) Retained(q RetainedQuery) ([]Retained, error) {
 			homes := map[covey.MailboxID]home{}
 			for _, e := range s.m.t.retainedOf(q) {
 				scanned++
-				if q.After = e.ID; e.Successor != 0 {
+				if q.After = e.ID; e.Successor != 0 || !q.Kind.includes(&e) {
+					continue
+				}
+				if e.IsObject() {
+					list = append(list, e)
 					continue
 				}
 				h, ok := homes[e.Mailbox]

@@ -411,7 +411,7 @@ func (s *shard) Account(id covey.AccountID) (Account, error) {
 func (s *shard) Mailboxes(id covey.AccountID) ([]Mailbox, error) {
 	var list []Mailbox
 	err := s.readAccount(id, func() error {
-		list = s.m.listMailboxes(id)
+		list = slices.DeleteFunc(s.m.listMailboxes(id), func(mb Mailbox) bool { return mb.Use == Collection })
 		return nil
 	})
 	return list, err

@@ -22,7 +22,9 @@ func (d *database) account(id covey.AccountID) *account {
 	for _, mb := range d.storedMailboxes(id, "") { // no mailbox is unwritten, or the account would be cached
 		a.mailboxes++
 		a.bytes += mb.Bytes
-		a.messages += int64(mb.Messages)
+		if mb.Use != Collection {
+			a.messages += int64(mb.Messages)
+		}
 	}
 	if d.err != nil {
 		return nil

@@ -108,7 +108,8 @@ type Reader interface {
 	Account(covey.AccountID) (Account, error)
 
 	// Mailboxes returns the account's mailboxes, sorted by name. It includes subscribed names that
-	// have no mailbox, but not default folders that have never been used; see Account.Hidden.
+	// have no mailbox, but not default folders that have never been used; see Account.Hidden. It
+	// leaves out collections.
 	Mailboxes(covey.AccountID) ([]Mailbox, error)
 
 	// Mailbox finds a mailbox by its name.
@@ -211,8 +212,8 @@ type UIDRange struct{ First, Last covey.UID }
 // An Account holds an account's usage and settings in a shard.
 type Account struct {
 	ID       covey.AccountID
-	Bytes    int64 // total size of its messages
-	Messages int64
+	Bytes    int64    // total size of its messages
+	Messages int64    // without the objects in collections
 	Hidden   []string // default folders that were deleted and not recreated
 }
 

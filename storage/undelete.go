@@ -44,7 +44,7 @@ func (m *machine) undelete(c *Undelete, r *Result) error {
 	defer u.finish()
 	for _, id := range c.IDs {
 		var p Placed
-		if e := m.t.retained(id); e != nil && e.Account == c.Account && e.Successor == 0 && !(c.ToInbox && e.IsFolder()) {
+		if e := m.t.retained(id); e != nil && e.Account == c.Account && e.Successor == 0 && !e.IsObject() && !(c.ToInbox && e.IsFolder()) {
 			var err error
 			if p, err = u.recover(e); err != nil && len(r.Placed) == 0 {
 				return err

@@ -130,7 +130,7 @@ type Listing struct {
 
 // Folders lists an account's folders and subscriptions.
 func (c *Client) Folders(ctx context.Context, a Account) (Listing, error) {
-	listing, _, err := query[Listing](ctx, c, a.Shard, opFolders, foldersRequest{a.ID})
+	listing, _, err := query[Listing](ctx, c, a.Shard, opFolders, foldersRequest{Account: a.ID})
 	return listing, err
 }
 

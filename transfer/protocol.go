@@ -63,7 +63,10 @@ const (
 
 type fingerprintsRequest struct{ After covey.AccountID }
 
-type foldersRequest struct{ Account covey.AccountID }
+type foldersRequest struct {
+	Account     covey.AccountID
+	Collections bool // list these instead of the folders
+}
 
 type uidsRequest struct {
 	Account covey.AccountID
@@ -71,8 +74,9 @@ type uidsRequest struct {
 }
 
 type uidsResponse struct {
-	Mailbox storage.Mailbox
-	UIDs    []storage.UIDRange
+	Mailbox     storage.Mailbox
+	UIDs        []storage.UIDRange
+	FirstUnseen covey.UID
 }
 
 type messagesRequest struct {

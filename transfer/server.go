@@ -22,6 +22,9 @@ type ServerConfig struct {
 	// ProposeAll proposes commands in order on the shard's leader. If it is nil, the Server is
 	// read-only.
 	ProposeAll func(context.Context, covey.ShardID, []storage.Command) ([]*storage.Result, error)
+
+	// AllowCollections returns an error until every node supports collections. Nil means that all do.
+	AllowCollections func() error
 }
 
 // A Server answers the requests of a Client. It is safe for concurrent use.
@@ -119,6 +122,10 @@ func (h handler) fingerprints(_ context.Context, req fingerprintsRequest) (page[
 }
 
 func (h handler) folders(_ context.Context, req foldersRequest) (Listing, error) {
+	if req.Collections {
+		list, err := storage.Collections(h.r, req.Account)
+		return Listing{Folders: list}, err
+	}
 	folders, err := h.r.Mailboxes(req.Account)
 	if err != nil {
 		return Listing{}, err
@@ -128,8 +135,8 @@ func (h handler) folders(_ context.Context, req foldersRequest) (Listing, error)
 }
 
 func (h handler) uids(_ context.Context, req uidsRequest) (uidsResponse, error) {
-	box, uids, _, err := h.r.View(req.Account, req.Mailbox)
-	return uidsResponse{box, uids}, err
+	box, uids, unseen, err := h.r.View(req.Account, req.Mailbox)
+	return uidsResponse{box, uids, unseen}, err
 }
 
 var errPageFull = errors.New("the page is full")
@@ -316,6 +323,9 @@ func (h handler) apply(ctx context.Context, fields []byte) ([]byte, error) {
 	}
 	req, cmds, err := decodeCommands(fields)
 	if err != nil {
+		return nil, err
+	}
+	if err := h.checkCollections(cmds); err != nil {
 		return nil, err
 	}
 	payload := 0

@@ -111,4 +111,6 @@ var (
 
 	DomainLanguage = Feature{level: LevelRoutes, name: "the language of a domain"}
 	BritishDates   = Feature{level: LevelRoutes, name: "this date format"}
+
+	Collections = Feature{level: LevelCollections, name: "calendars and address books"}
 )

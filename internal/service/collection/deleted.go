@@ -1,0 +1,118 @@
+package collection
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/storage"
+)
+
+// A Deleted is an object or collection that can still be recovered.
+type Deleted struct {
+	*Entry
+	ID   uint64 // storage.Retained.ID
+	Key  Key
+	Time time.Time
+}
+
+// IsCollection reports whether d is a collection. Its objects have their own entries.
+func (d Deleted) IsCollection() bool { return d.Type == properties }
+
+// EachDeleted calls fn for what can be recovered, newest first, until it returns an error. It starts
+// after the given ID, or with the newest for 0.
+func (s *Store) EachDeleted(ctx context.Context, after uint64, fn func(Deleted) error) error {
+	for {
+		page, err := s.backend.Retained(ctx, after, pagesize.Of(storage.MaxRetainedIDs))
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		for _, r := range page {
+			key, e, err := decodeEntry(&r.Message)
+			if err != nil {
+				return err
+			}
+			if err := fn(Deleted{e, r.ID, key, r.Deleted}); err != nil {
+				return err
+			}
+			after = r.ID
+		}
+	}
+}
+
+// DeletedTitle returns the title or name of d. The error is covey.NotFound if d has been purged.
+func (s *Store) DeletedTitle(ctx context.Context, d Deleted) (string, error) {
+	if d.Person != nil {
+		return d.Person.Name, nil
+	}
+	if d.IsCollection() {
+		p, err := s.readProperties(ctx, d.Entry)
+		return p.Title, err
+	}
+	data, err := s.content(ctx, d.Entry)
+	if err != nil {
+		return "", err
+	}
+	info, err := ical.Describe(data)
+	return info.Title, err
+}
+
+// Recovered counts what Undelete has done.
+type Recovered struct {
+	Objects, Collections int
+	Skipped              int // objects whose UID is in use again, or that their collection no longer accepts
+}
+
+// Undelete recovers what the function selects, and the collections that this needs. Of an object that
+// was deleted several times, the last version comes back. The quota applies. The result is valid even
+// after an error.
+func (s *Store) Undelete(ctx context.Context, selected func(Deleted) bool) (Recovered, error) {
+	var done Recovered
+	err := s.EachDeleted(ctx, 0, func(d Deleted) error {
+		if !selected(d) {
+			return nil
+		}
+		_, err := s.Collection(ctx, d.Key)
+		if errors.Is(err, ErrNoCollection) {
+			if err = s.recreate(ctx, d.Key); err == nil {
+				done.Collections++
+			}
+		}
+		if err != nil || d.IsCollection() {
+			return err
+		}
+		outcome, err := s.add(ctx, addition{key: d.Key, entry: *d.Entry, write: write{charge: true, purge: d.ID}})
+		switch {
+		case outcome == Added:
+			done.Objects++
+		case err == nil, errors.Is(err, ErrComponent):
+			done.Skipped++
+		default:
+			return err
+		}
+		return nil
+	})
+	return done, err
+}
+
+// recreate creates a deleted collection with its last properties, if they have not been purged.
+func (s *Store) recreate(ctx context.Context, key Key) error {
+	var last Deleted
+	err := s.EachDeleted(ctx, 0, func(d Deleted) error {
+		if d.Key == key && d.IsCollection() && last.Entry == nil {
+			last = d
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	p, err := s.readProperties(ctx, last.Entry)
+	if err != nil && !errors.Is(err, covey.NotFound) {
+		return err
+	}
+	return s.create(ctx, key, p, write{purge: last.ID})
+}

@@ -1,0 +1,196 @@
+package collection
+
+import (
+	"context"
+	"slices"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/storage"
+)
+
+// A Condition decides whether a change may replace the current object, which is nil if there is none.
+// No other change can come between the two. If it returns false, the change fails with ErrCondition. A
+// nil Condition always holds.
+type Condition func(current *Entry) bool
+
+// IfAbsent is the Condition that there is no such object.
+func IfAbsent(current *Entry) bool { return current == nil }
+
+// IfETag returns the Condition that the object has not changed.
+func IfETag(etag string) Condition {
+	return func(current *Entry) bool { return current != nil && current.ETag() == etag }
+}
+
+func (c Condition) holds(e *Entry) bool {
+	if !e.live() {
+		e = nil
+	}
+	return c == nil || c(e)
+}
+
+// A UIDConflict means that another object has the UID, or that the replaced object has a different one.
+type UIDConflict struct{ Name string }
+
+// Error implements error.
+func (e *UIDConflict) Error() string { return "the UID conflicts with that of another object" }
+
+// Unwrap returns the kind.
+func (e *UIDConflict) Unwrap() error { return covey.Exists }
+
+// A Put stores an object.
+type Put struct {
+	Key         Key
+	Name        string
+	Data        []byte
+	If          Condition
+	IgnoreQuota bool
+}
+
+// Written is the result of a Put or Move.
+type Written struct {
+	ETag    string
+	Created bool // there was no object of that name
+}
+
+// Put validates and stores an object. The version that it replaces cannot be recovered.
+func (s *Store) Put(ctx context.Context, p Put) (Written, error) {
+	e, invalid := describe(p.Key.Kind, p.Data)
+	var result Written
+	err := s.update(ctx, p.Key, func(c *Collection) (*write, error) {
+		if invalid != nil {
+			return nil, invalid
+		}
+		e.Name = p.Name
+		at, err := c.place(ctx, e)
+		switch {
+		case err != nil:
+			return nil, err
+		case !p.If.holds(at.sameName):
+			return nil, ErrCondition
+		case at.sameUID != nil && at.sameUID != at.sameName:
+			return nil, &UIDConflict{at.sameUID.Name}
+		case at.sameName.live() && at.sameUID == nil:
+			return nil, &UIDConflict{p.Name}
+		}
+		result = Written{e.ETag(), !at.sameName.live()}
+		return &write{edits: []storage.CollectionEdit{at.edit}, data: p.Data, charge: !p.IgnoreQuota}, c.admit(ctx, e, at)
+	})
+	return result, err
+}
+
+// A place is where an entry would be stored.
+type place struct {
+	edit     storage.CollectionEdit // stores it instead of sameName
+	sameName *Entry                 // may be a tombstone
+	sameUID  *Entry
+}
+
+func (c *Collection) place(ctx context.Context, e *Entry) (place, error) {
+	if !validName(e.Name, MaxObjectName) {
+		return place{}, ErrName
+	}
+	var at place
+	edit, err := c.edit(ctx, func(x *contents) { at.sameName, at.sameUID = x.byName[e.Name], x.byUID[e.uid] })
+	edit.Add, edit.Remove = e.newObject(c.Key), seqs(at.sameName)
+	at.edit = edit
+	return at, err
+}
+
+// admit checks an object against the collection's limit and its kinds of components.
+func (c *Collection) admit(ctx context.Context, e *Entry, at place) error {
+	if at.sameUID == nil && c.Len() >= MaxObjects {
+		return ErrFull
+	}
+	if c.Kind != Calendar {
+		return nil
+	}
+	p, err := c.Properties(ctx)
+	if err == nil && len(p.Components) > 0 && !slices.Contains(p.Components, e.Type.Component()) {
+		return ErrComponent
+	}
+	return err
+}
+
+// vacate returns the place of the tombstone for an existing object.
+func (c *Collection) vacate(ctx context.Context, name string, condition Condition) (place, error) {
+	if !validName(name, MaxObjectName) {
+		return place{}, ErrNoObject
+	}
+	at, err := c.place(ctx, &Entry{Name: name, Type: Tombstone})
+	switch {
+	case err != nil:
+		return at, err
+	case !at.sameName.live():
+		return at, ErrNoObject
+	case !condition.holds(at.sameName):
+		return at, ErrCondition
+	}
+	return at, nil
+}
+
+// Delete deletes an object, which can be recovered like deleted mail. It works in a full account and on
+// a full disk.
+func (s *Store) Delete(ctx context.Context, key Key, name string, condition Condition) error {
+	err := s.update(ctx, key, func(c *Collection) (*write, error) {
+		at, err := c.vacate(ctx, name, condition)
+		at.edit.Retain = true
+		return &write{edits: []storage.CollectionEdit{at.edit}}, err
+	})
+	if err == nil {
+		_ = s.purgeTombstones(ctx, key, expiredTombstones) // the next deletion tries again
+	}
+	return err
+}
+
+// A Move renames an object, or moves or copies it to another collection of the same kind.
+type Move struct {
+	From, To         Key
+	FromName, ToName string
+	If, IfTarget     Condition
+	Copy             bool
+}
+
+// Move carries out m atomically. An object that it overwrites can be recovered.
+func (s *Store) Move(ctx context.Context, m Move) (Written, error) {
+	if m.From.Kind != m.To.Kind {
+		return Written{}, ErrComponent
+	}
+	var result Written
+	err := s.transact(ctx, m.From.Kind, func(list []*Collection) (*write, error) {
+		from, err := find(list, m.From)
+		if err != nil {
+			return nil, err
+		}
+		to, err := find(list, m.To)
+		if err != nil {
+			return nil, err
+		}
+		source, err := from.vacate(ctx, m.FromName, m.If)
+		if err != nil {
+			return nil, err
+		}
+		e := *source.sameName
+		e.Name = m.ToName
+		target, err := to.place(ctx, &e)
+		renames := from == to && !m.Copy && m.FromName != m.ToName
+		switch {
+		case err != nil:
+			return nil, err
+		case !m.IfTarget.holds(target.sameName):
+			return nil, ErrCondition
+		case target.sameUID != nil && !renames && (from == to || target.sameUID != target.sameName):
+			return nil, &UIDConflict{target.sameUID.Name}
+		}
+		target.edit.Retain = true
+		w := &write{edits: []storage.CollectionEdit{target.edit}, charge: m.Copy}
+		if !m.Copy {
+			w.edits = []storage.CollectionEdit{source.edit, target.edit}
+		}
+		result = Written{e.ETag(), !target.sameName.live()}
+		return w, to.admit(ctx, &e, target)
+	})
+	if err == nil && !m.Copy {
+		_ = s.purgeTombstones(ctx, m.From, expiredTombstones) // as in Delete
+	}
+	return result, err
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/inbound/spam"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/junk"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/membership"
@@ -31,20 +32,21 @@ import (
 // An engine is the node's storage layer: the log, the Raft groups that share it, and their state
 // machines. A replica.Host (the Raft host) runs the groups. The zero value can be stopped.
 type engine struct {
-	log       *seglog.Log
-	host      *replica.Host
-	state     *directory.State
-	directory *directory.Service
-	replicas  *cluster.Replicas
-	shards    *route.Shards // routes requests to shards on any node
-	mailboxes *mailbox.Service
-	junk      *junk.Service
-	scrubber  *storage.Scrubber  // verifies the message bodies in log
-	compactor *storage.Compactor // nil until the services have started
-	quota     *quota.Board
-	warner    *quotawarn.Service
-	spam      *spam.Service
-	queue     atomic.Pointer[delivery.Queue] // nil until the services have started
+	log         *seglog.Log
+	host        *replica.Host
+	state       *directory.State
+	directory   *directory.Service
+	replicas    *cluster.Replicas
+	shards      *route.Shards // routes requests to shards on any node
+	mailboxes   *mailbox.Service
+	collections *collection.Service
+	junk        *junk.Service
+	scrubber    *storage.Scrubber  // verifies the message bodies in log
+	compactor   *storage.Compactor // nil until the services have started
+	quota       *quota.Board
+	warner      *quotawarn.Service
+	spam        *spam.Service
+	queue       atomic.Pointer[delivery.Queue] // nil until the services have started
 
 	cancel  context.CancelFunc // nil until the Raft host runs
 	stopped chan struct{}      // closed when the Raft host has stopped
@@ -185,6 +187,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 			FS: n.dataDir.FS, Dir: n.dataDir.IndexPath, Shards: covey.ShardID(n.dataDir.Self.Shards), Grown: e.directory.Shards, Free: n.disk.spare,
 		},
 	})
+	e.collections = collection.NewService(n.memory.share(collectionsShare), e.directory.Level)
 	n.newQuota()
 	n.newSpamFilter()
 	n.newJunk()

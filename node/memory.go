@@ -28,9 +28,10 @@ const (
 	raftShare        = 5  // Raft entries waiting to be written to disk
 	applyShare       = 1  // Raft entries waiting to be applied
 	logCacheShare    = 4  // recent entries; must exceed those in flight, or the Raft loop would block on disk reads
-	shardCacheShare  = 6  // SQLite pages of the mailbox shards
+	shardCacheShare  = 5  // SQLite pages of the mailbox shards
 	mailboxesShare   = 2  // rows of recently used mailboxes
 	directoryShare   = 6  // addresses, accounts and SQLite pages of the directory
+	collectionsShare = 1  // indexes of calendars and address books
 	scriptsShare     = 1  // compiled Sieve scripts and decoded filters
 )
 

@@ -274,7 +274,7 @@ func (m *machine) count(mb *mailbox, msg *Message, sign int) {
 	size := int64(sign) * msg.Size
 	mb.Messages += uint32(sign)
 	mb.Bytes += size
-	if !isObjectPrefix(msg.Prefix) {
+	if mb.Use != Collection {
 		a.messages += int64(sign)
 	}
 	a.bytes += size

@@ -30,7 +30,7 @@ func (n *Node) newWebmail(clear logon.ClearText) error {
 	metrics := webmail.NewMetrics()
 	n.metrics.MustRegister(metrics.Collectors()...)
 	n.servers.web, err = webmail.New(webmail.Config{
-		Memory: n.memory.requests, Searches: n.servers.searches,
+		Memory: n.memory.requests, Searches: n.servers.searches, Collections: n.engine.collections,
 		Logon: n.logon, Directory: n.engine.directory, Mailboxes: n.engine.mailboxes, Delivery: n.delivery, Nodes: webNodes{n}, Logins: logins{n}, Sharing: sharing{n},
 		Ready:    func() bool { return feature.Webmail.On(n.engine.directory.Level()) },
 		Hostname: n.cfg.Node.Hostname, ClearText: clear, HTTPS: port, Proxies: proxies,

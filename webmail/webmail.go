@@ -33,6 +33,7 @@ import (
 	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/internal/keylimit"
 	"github.com/covey-mail/covey/internal/memory"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/junk"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
@@ -81,6 +82,9 @@ type Config struct {
 	Delivery  *delivery.Service
 	Junk      *junk.Service // optional; lets the Spam page report blocks that override an allowed sender
 	SSO       *sso.Service  // optional; enables OpenID Connect logins
+
+	// Collections stores calendars and address books. If nil, the server creates its own.
+	Collections *collection.Service
 
 	Nodes   Nodes       // nil means a single node
 	Logins  Logins      // nil means no login history
@@ -144,6 +148,10 @@ func (c *Config) setDefaults() {
 	c.Zone = cmp.Or(c.Zone, time.Local)
 	if c.Now == nil {
 		c.Now = time.Now
+	}
+	if c.Collections == nil {
+		const cacheBytes = 16 << 20
+		c.Collections = collection.NewService(cacheBytes, c.Directory.Level)
 	}
 	if c.Searches == nil {
 		c.Searches = search.NewLimiter(0)

@@ -31,12 +31,7 @@ func (l *Line) Value() string {
 }
 
 // Text returns the unescaped value.
-func (l *Line) Text() string {
-	if !strings.Contains(l.Value(), `\`) {
-		return l.Value()
-	}
-	return textEscapes.Replace(l.value)
-}
+func (l *Line) Text() string { return unescape(l.Value()) }
 
 // SetValue sets a value that is already escaped, or is not text. It escapes line breaks and removes
 // the characters that Parse rejects, so no value can add a line.

@@ -1,7 +1,7 @@
 package ical
 
 // maxDepth limits the nesting of components. The deepest in use is the location of an alarm, at 4.
-const maxDepth = 8
+const maxDepth = 10
 
 // A Nesting matches the BEGIN and END lines of a file. The zero value is outside any component.
 type Nesting struct {

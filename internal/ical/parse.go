@@ -12,6 +12,8 @@ import (
 // MaxSize is the size of the largest object, in bytes.
 const MaxSize = 4 << 20
 
+const tooLarge = "the object is larger than 4 MiB"
+
 const (
 	maxLines      = 100_000  // in an object, after unfolding
 	maxParamBytes = 16 << 10 // of all parameters of a line
@@ -30,6 +32,12 @@ func invalid(reason error, cause covey.Bound) error {
 	return covey.Errorf(covey.Invalid, "%w: %w", reason, cause)
 }
 
+// causeOf returns the cause that was passed to invalid.
+func causeOf(err error) covey.Bound {
+	cause, _ := errors.AsType[covey.Bound](err)
+	return cause
+}
+
 // ParseMemory returns the most memory that Parse or Describe holds for n bytes, without the input.
 func ParseMemory(n int) int64 {
 	lineCount := min(n/len("A:\n"), maxLines)
@@ -40,7 +48,7 @@ func ParseMemory(n int) int64 {
 // not values. The result does not refer to data. Errors match ErrSyntax.
 func Parse(data []byte) (*Component, error) {
 	if len(data) > MaxSize {
-		return nil, invalid(ErrSyntax, "the object is larger than 4 MiB")
+		return nil, invalid(ErrSyntax, tooLarge)
 	}
 	text := string(data)
 	body := strings.TrimLeft(text, byteOrderMark+" \t\r\n")

@@ -20,7 +20,14 @@ var (
 
 // Text unescapes a TEXT value (RFC 5545 section 3.3.11).
 func Text(s string) string {
-	return strings.TrimSpace(textEscapes.Replace(s))
+	return strings.TrimSpace(unescape(s))
+}
+
+func unescape(s string) string {
+	if !strings.Contains(s, `\`) {
+		return s
+	}
+	return textEscapes.Replace(s)
 }
 
 // Printable removes control characters other than tab.

@@ -122,6 +122,9 @@ func (r *ZoneRule) repeat(rule string) {
 	if until, err := time.Parse("20060102", parts["UNTIL"][:min(8, len(parts["UNTIL"]))]); err == nil {
 		r.last = until.AddDate(0, 0, 2) // UNTIL is in UTC, and local time may be later
 	}
+	if count, err := strconv.ParseUint(parts["COUNT"], 10, 16); err == nil && count > 0 {
+		r.last = r.in(r.start.Year() + int(count) - 1)
+	}
 }
 
 // latest returns the last time at or before t when the rule took effect, or zero if there is none.
@@ -129,19 +132,20 @@ func (r *ZoneRule) latest(t time.Time) time.Time {
 	if r.start.After(t) {
 		return time.Time{}
 	}
+	last := r.start
 	if r.yearly {
-		last := t.Year()
+		lastYear := t.Year()
 		if !r.last.IsZero() {
-			last = min(last, r.last.Year())
+			lastYear = min(lastYear, r.last.Year())
 		}
-		for year := last; year >= last-1; year-- {
+		for year := lastYear; year >= lastYear-1; year-- {
 			at := r.in(year)
 			if !at.After(t) && !at.Before(r.start) && (r.last.IsZero() || !at.After(r.last)) {
-				return at
+				last = at
+				break
 			}
 		}
 	}
-	last := r.start
 	for _, at := range r.dates {
 		if at.After(last) && !at.After(t) {
 			last = at
@@ -169,14 +173,48 @@ func (r *ZoneRule) in(year int) time.Time {
 	return at
 }
 
-// offset returns the zone's UTC offset at local time t.
+// offset returns the zone's UTC offset at local time t. A time that is skipped or repeated has the
+// offset from before the change (RFC 5545 section 3.3.5).
 func (z *Zone) offset(t time.Time) time.Duration {
-	var at time.Time
-	current := z.Rules[0].from // applies before the first rule
+	r, since := z.ruleAt(t)
+	if since.IsZero() || t.Before(since.Add(r.to-r.from)) {
+		return r.from
+	}
+	return r.to
+}
+
+// ruleAt returns the last change at or before local time t, or else the earliest rule and zero.
+func (z *Zone) ruleAt(t time.Time) (current *ZoneRule, since time.Time) {
+	current = slices.MinFunc(z.Rules, func(a, b *ZoneRule) int { return a.start.Compare(b.start) })
 	for _, r := range z.Rules {
-		if from := r.latest(t); !from.IsZero() && !from.Before(at) {
-			at, current = from, r.to
+		if at := r.latest(t); !at.IsZero() && !at.Before(since) {
+			current, since = r, at
 		}
 	}
-	return current
+	return current, since
 }
+
+// readZone reads a VTIMEZONE.
+func readZone(c *Component) *Zone {
+	z := &Zone{ID: c.Line("TZID").Value()}
+	for child := range c.Components("STANDARD", "DAYLIGHT") {
+		r := NewZoneRule(child.Name)
+		for _, l := range child.Lines {
+			r.Set(Property{Name: l.Name, Value: strings.TrimSpace(l.value[:min(len(l.value), MaxValue)])})
+		}
+		z.Add(r)
+	}
+	return z
+}
+
+// zoneDefinitions returns the VTIMEZONE components of a calendar by name.
+func zoneDefinitions(cal *Component) map[string]*Component {
+	zones := make(map[string]*Component)
+	for c := range cal.Components("VTIMEZONE") {
+		zones[Text(c.Line("TZID").Value())] = c
+	}
+	return zones
+}
+
+// zoneName returns the name of the zone that a property refers to, or "".
+func (l *Line) zoneName() string { return Text(l.Param("TZID")) }

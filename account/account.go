@@ -1,8 +1,9 @@
 // Package account manages the data that users maintain themselves: preferences, sender identities,
 // contacts, filters, the vacation reply and the senders whose remote images are always shown.
 //
-// Identities come from the directory. Everything else is stored as records in the user's shard, so
-// it is replicated and moves with the mail. The package validates and stores this data for any
+// Identities come from the directory. Contacts are vCards in address books, once every node is
+// upgraded, and the rest are records. Both are stored in the user's shard, so the data
+// is replicated and moves with the mail. The package validates and stores this data for any
 // front end and does not depend on a protocol. Package rules evaluates filters and vacation replies
 // during delivery.
 //
@@ -15,6 +16,7 @@ import (
 
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/mailbox"
 )
 
@@ -23,6 +25,9 @@ type Config struct {
 	Directory *directory.Service
 	Undo      time.Duration // undo-send period for users who have not chosen one
 	Logger    *slog.Logger  // required
+
+	// Collections caches the indexes of address books. If it is nil, each User builds its own.
+	Collections *collection.Service
 }
 
 // A User gives access to the data of one account. It caches the preferences, so create one per

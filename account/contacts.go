@@ -16,7 +16,7 @@ import (
 
 // Limits on contacts. They ensure that a contact fits in one record.
 const (
-	MaxContacts         = 1000   // per account
+	MaxContacts         = 1000   // per account, for SaveContact and Import; AddressBooks holds more
 	maxContactAddresses = 10     // per contact
 	maxPhones           = 200    // bytes in Contact.Phone
 	maxContactNote      = 12_000 // bytes; enough for the 4,000 characters that webmail allows
@@ -35,7 +35,7 @@ var ErrContactsFull = covey.Errorf(covey.Limit, "%w", covey.Boundf("You have rea
 
 // A Contact is an entry in the user's address book.
 type Contact struct {
-	ID        string // record key: 32 hexadecimal digits
+	ID        string // 32 hexadecimal digits, unless a device named the contact
 	Name      string
 	Addresses []string
 	Phone     string // one or more numbers
@@ -109,8 +109,44 @@ func (c Contact) To() string {
 	return addrlist.Format(c.Name, c.Addresses[0])
 }
 
-// Contacts returns all contacts, sorted by label. It logs and skips corrupt records.
+func (c Contact) sortKey() string { return textclean.Fold(c.Label()) + "\x00" + c.ID }
+
+// sortedContacts sorts by label. Folding is slow, so it computes each key once.
+func sortedContacts[T interface{ sortKey() string }](list []T) []T {
+	keys := make([]string, len(list))
+	order := make([]int, len(list))
+	for i, c := range list {
+		keys[i] = c.sortKey()
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return strings.Compare(keys[a], keys[b]) })
+	sorted := make([]T, len(list))
+	for to, from := range order {
+		sorted[to] = list[from]
+	}
+	return sorted
+}
+
+// Contacts returns all contacts, sorted by label, without groups. It logs and skips corrupt records.
+// It reads every vCard, which AddressBooks.List avoids.
 func (u *User) Contacts(ctx context.Context) ([]Contact, error) {
+	var list []Contact
+	err := u.AddressBooks().Each(ctx, func(d ContactDetails) error {
+		if d.Group {
+			return nil
+		}
+		c := contactOf(d.ID, d.Fields)
+		c, err := decodeContact(c.ID, c.encode()) // a copy does not keep the vCard and its photo in memory
+		list = append(list, c)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return sortedContacts(list), nil
+}
+
+func (u *User) contactRecords(ctx context.Context) ([]Contact, error) {
 	records, err := u.mail.Records(ctx, storage.PersonRecord)
 	if err != nil {
 		return nil, err
@@ -124,31 +160,36 @@ func (u *User) Contacts(ctx context.Context) ([]Contact, error) {
 		}
 		list = append(list, c)
 	}
-	slices.SortFunc(list, func(a, b Contact) int {
-		return cmp.Or(cmp.Compare(textclean.Fold(a.Label()), textclean.Fold(b.Label())), cmp.Compare(a.ID, b.ID))
-	})
 	return list, nil
 }
 
 // SaveContact adds or replaces a sanitized contact. It returns ErrContactsFull if a new contact
 // would exceed the limit.
 func (u *User) SaveContact(ctx context.Context, c Contact) error {
-	list, err := u.Contacts(ctx)
+	list, err := u.AddressBooks().List(ctx)
 	if err != nil {
 		return err
 	}
-	if len(list) >= MaxContacts && !slices.ContainsFunc(list, func(old Contact) bool { return old.ID == c.ID }) {
+	if len(list) >= MaxContacts && !slices.ContainsFunc(list, func(old ContactSummary) bool { return old.ID == c.ID }) {
 		return ErrContactsFull
 	}
 	_, err = u.PutContacts(ctx, []Contact{c})
 	return err
 }
 
-// PutContacts stores contacts in batches and returns how many it stored, even after an error. It
-// does not enforce MaxContacts; Import.Add does.
+// PutContacts stores contacts and returns how many it stored, even after an error. It
+// does not enforce MaxContacts; Import.Add does. A vCard keeps the fields that a Contact lacks.
 func (u *User) PutContacts(ctx context.Context, list []Contact) (stored int, err error) {
 	if err := feature.Contacts.Require(u.cfg.Directory.Level()); err != nil {
 		return 0, err
+	}
+	if books := u.AddressBooks(); books.Enabled() {
+		for i, c := range list {
+			if err := books.put(ctx, c); err != nil {
+				return i, err
+			}
+		}
+		return len(list), nil
 	}
 	for batch := range slices.Chunk(list, contactBatchSize) {
 		changes := make([]storage.RecordChange, len(batch))
@@ -161,9 +202,4 @@ func (u *User) PutContacts(ctx context.Context, list []Contact) (stored int, err
 		stored += len(batch)
 	}
 	return stored, nil
-}
-
-// DeleteContact deletes a contact. It succeeds if the contact does not exist.
-func (u *User) DeleteContact(ctx context.Context, id string) error {
-	return u.mail.ChangeRecords(ctx, storage.RecordChange{Op: storage.DropRecord, Kind: storage.PersonRecord, Key: id})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -29,11 +30,14 @@ type Directory interface {
 	ByID(context.Context, covey.AccountID) (directory.Account, error)
 }
 
-// Config holds the dependencies of a Service. All fields are required.
+// Config holds the dependencies of a Service. All fields but Collections are required.
 type Config struct {
 	Directory Directory
 	Mailboxes *mailbox.Service
 	Shards    mailbox.Shards
+
+	// Collections caches the indexes of address books. If it is nil, the Service has its own cache.
+	Collections *collection.Service
 
 	// SyncDirectory waits until Directory reflects every change committed before the call.
 	SyncDirectory func(context.Context) error
@@ -56,6 +60,10 @@ type Service struct {
 
 // New returns a Service. It does no I/O.
 func New(cfg Config) *Service {
+	if cfg.Collections == nil {
+		const cacheBytes = 16 << 20
+		cfg.Collections = collection.NewService(cacheBytes, feature.Collections.Level) // it only reads
+	}
 	return &Service{cfg: cfg, log: cfg.Logger.With("component", "junk")}
 }
 

@@ -2,13 +2,17 @@ package junk
 
 import (
 	"bytes"
+	"context"
 	"slices"
+
+	"golang.org/x/net/idna"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/delivery/filter"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -17,7 +21,7 @@ import (
 // the function for filter.SorterConfig.Personal. A read can fail only if the shard has failed, and
 // then the delivery fails too, so errors count as no match.
 func (s *Service) Personal(r storage.Reader, id covey.AccountID, m *filter.Incoming) (p inbound.Personal) {
-	l := lookup{r: r, id: id, m: m, from: m.Summary.Author()}
+	l := lookup{s: s, r: r, id: id, m: m, from: m.Summary.Author()}
 	if d := m.Decision; d.Reason != inbound.ReasonUpstream { // lists do not apply to trusted networks
 		p.Block, p.Allow = l.lists(s.clusterLists())
 		key := addressKey(l.from)
@@ -50,6 +54,7 @@ func (s *Service) ClusterLists(m *filter.Incoming) (p inbound.Personal) {
 
 // A lookup matches one message against one account's records.
 type lookup struct {
+	s    *Service
 	r    storage.Reader // nil for the cluster-wide lists alone
 	id   covey.AccountID
 	m    *filter.Incoming
@@ -118,7 +123,7 @@ func (l *lookup) relationship(key string) inbound.Match {
 	parents, spam := l.m.Heading.Parents, l.m.Decision.Spam
 	parents = parents[max(0, len(parents)-maxParents):]
 	switch {
-	case l.has(storage.CorrespondentRecord, key), spam && l.isContact(key):
+	case l.has(storage.CorrespondentRecord, key), spam && (l.isContact(key) || l.isInAddressBook(key)):
 		return inbound.Match{Reason: inbound.ReasonCorrespondent, Detail: key}
 	case slices.ContainsFunc(parents, l.wasSubmitted), spam && slices.ContainsFunc(parents, l.isInSent):
 		return inbound.Match{Reason: inbound.ReasonReply}
@@ -126,6 +131,29 @@ func (l *lookup) relationship(key string) inbound.Match {
 	return inbound.Match{}
 }
 
+// isInAddressBook uses the cached indexes of the local replica, so it waits for no other node, and
+// its cost does not depend on the number of contacts.
+func (l *lookup) isInAddressBook(key string) bool {
+	ctx, cfg := context.Background(), &l.s.cfg
+	a, err := cfg.Directory.ByID(ctx, l.id)
+	if err != nil || key == "" {
+		return false
+	}
+	typed := l.from // people write international domains in Unicode
+	typed.Domain, _ = idna.Lookup.ToUnicode(typed.Domain)
+	store := cfg.Collections.Open(mailbox.Objects{Account: cfg.Mailboxes.Account(a.ID, a.Shard, 0), Stale: true})
+	books, _ := store.List(ctx, collection.AddressBook)
+	for _, book := range books {
+		for _, address := range []string{key, typed.String()} {
+			if found, _ := book.HasAddress(ctx, address); found {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isContact searches the contacts that have not been converted to vCards.
 func (l *lookup) isContact(key string) bool {
 	const page = 100 // the shard is locked while a page is read
 	for after := ""; key != ""; {

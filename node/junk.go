@@ -20,7 +20,7 @@ import (
 func (n *Node) newJunk() {
 	e := &n.engine
 	e.junk = junk.New(junk.Config{
-		Directory: e.directory, Mailboxes: e.mailboxes, Shards: e.shards, Now: time.Now, Logger: n.cfg.Logger,
+		Directory: e.directory, Mailboxes: e.mailboxes, Shards: e.shards, Collections: e.collections, Now: time.Now, Logger: n.cfg.Logger,
 		SyncDirectory: func(ctx context.Context) error { return e.host.ReadIndex(ctx, covey.DirectoryShard) },
 		Records: func(ctx context.Context, a *mailbox.Account, fn func(storage.Record) error) error {
 			return transfer.NewClient(n.control.Transfer).Records(ctx, transfer.Account{ID: a.ID(), Shard: a.Shard()}, fn)

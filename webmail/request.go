@@ -185,7 +185,7 @@ func (v *request) stream(r io.Reader) error {
 // user returns the preferences, contacts and other stored settings of the logged-in user.
 func (v *request) user() *account.User {
 	if v.userCache == nil {
-		v.userCache = account.New(account.Config{Directory: v.s.cfg.Directory, Undo: v.s.cfg.Undo, Logger: v.s.log}, v.account, v.mail)
+		v.userCache = account.New(account.Config{Directory: v.s.cfg.Directory, Undo: v.s.cfg.Undo, Logger: v.s.log, Collections: v.s.cfg.Collections}, v.account, v.mail)
 	}
 	return v.userCache
 }

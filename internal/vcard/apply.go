@@ -51,6 +51,10 @@ func (c *Card) Apply(f Fields) {
 		c.setKind(f.Group)
 	}
 	c.setMembers(f.Members)
+	if f.Name == "" && c.ownName() != "" { // FN may be an address that was just removed
+		c.remove("FN")
+		renamed = true
+	}
 	if renamed {
 		c.ensureName()
 		c.ensureStructuredName()
@@ -91,7 +95,7 @@ func (c *Card) setStructuredName(f Fields) {
 	switch {
 	case f.Group:
 		parts[family] = rest
-	case rest != "" && rest != f.Company && !f.hasEmail(rest):
+	case rest != "" && rest != f.Company:
 		take(prefix, strings.CutPrefix, old[prefix]+" ")
 		take(suffix, strings.CutSuffix, " "+old[suffix])
 		if before, _, ok := strings.Cut(rest, ", "); ok {

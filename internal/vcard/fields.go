@@ -54,7 +54,7 @@ func (a Postal) value() string {
 // Fields returns the fields of c.
 func (c *Card) Fields() Fields {
 	f := Fields{
-		Name:       c.name(),
+		Name:       c.ownName(),
 		Emails:     c.entries("EMAIL"),
 		Phones:     c.entries("TEL"),
 		Company:    c.first("ORG").Parts(';')[0],
@@ -80,6 +80,14 @@ func (c *Card) Fields() Fields {
 	}
 	f.Note = tidy(strings.Join(notes, "\n"))
 	return f
+}
+
+// ownName is empty if FN only repeats the address, for lack of a name.
+func (c *Card) ownName() string {
+	if c.derivedName() == "" && c.name() == c.first("EMAIL").plain() {
+		return ""
+	}
+	return c.name()
 }
 
 func tidy(text string) string { return strings.TrimSpace(textclean.Lines(text)) }

@@ -9,6 +9,9 @@ import (
 	"github.com/covey-mail/covey/internal/csvlayout"
 )
 
+// maxPostal limits the sets of columns for postal addresses, and the addresses in each.
+const maxPostal = 10
+
 // A table converts CSV rows to cards, and records the columns whose values it leaves out.
 type table struct {
 	layout  *csvlayout.Layout
@@ -150,10 +153,14 @@ func (r *row) addDetail(column csvlayout.Column, value string) bool {
 		return false
 	case detail <= csvlayout.AddressLabel:
 		if r.postal[column.Set] == nil {
+			if len(r.postalSets) == maxPostal {
+				return false
+			}
 			r.postal[column.Set] = &details{csvlayout.AddressLabel: column.Label}
 			r.postalSets = append(r.postalSets, column.Set)
 		}
 		appendLine(&r.postal[column.Set][detail], value)
+		return len(multiple(r.postal[column.Set][detail])) <= maxPostal
 	case detail == csvlayout.Groups:
 		for _, name := range multiple(strings.ReplaceAll(value, ";", csvlayout.Separator)) {
 			if !csvlayout.IsPlaceholder(name) {
@@ -178,7 +185,7 @@ func (r *row) addPostal(d *details) {
 		lists[i] = multiple(d[i])
 		count = max(count, len(lists[i]))
 	}
-	for n := range min(count, maxEntries) {
+	for n := range min(count, maxPostal) {
 		var one details
 		for i, list := range lists {
 			if n < len(list) {

@@ -63,7 +63,11 @@ func (c *Card) ranked(name string) (indexes []int) {
 
 // plain returns an address or a number, which may be written as a URI.
 func (p Property) plain() string {
-	return WithoutScheme(WithoutScheme(strings.TrimSpace(p.Text()), "mailto:"), "tel:")
+	text := strings.TrimSpace(p.Text())
+	if strings.Contains(text, ": ") { // typed by the user, as in "Tel: 123"
+		return text
+	}
+	return WithoutScheme(WithoutScheme(text, "mailto:"), "tel:")
 }
 
 func (c *Card) name() string { return cmp.Or(c.Text("FN"), c.derivedName()) }

@@ -26,7 +26,7 @@ func (c *Card) repair() (assumed bool) {
 		value, guessed := p.Decode()
 		assumed = assumed || guessed
 		p.legacy = legacy
-		c.Properties[i] = p.repaired(withoutForbidden(value))
+		c.Properties[i] = p.repaired(withoutForbidden(strings.ReplaceAll(value, "\v", "\n"))) // Office's line break
 	}
 	return assumed
 }

@@ -25,8 +25,14 @@ var errMaybeChanged = covey.Errorf(covey.Unavailable, "the password does not mat
 // confirmRejection checks that the record which rejected a password is current. If it returns errStale,
 // the password must be verified again.
 func (s *Service) confirmRejection(ctx context.Context, n loginName, old userRecord, pass string) error {
-	ctx = context.WithoutCancel(ctx) // the result goes into the history even if the client has left
-	if err := s.catchUp(ctx); err != nil {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), catchUpTimeout) // a client that leaves is no outage
+	defer cancel()
+	if old.exists {
+		if err := s.dir.Reload(ctx, old.Account); err != nil {
+			return fmt.Errorf("%w: %v", errMaybeChanged, err)
+		}
+	}
+	if err := s.dir.CatchUp(ctx); err != nil {
 		return fmt.Errorf("%w: %v", errMaybeChanged, err)
 	}
 	current, err := s.find(ctx, n)

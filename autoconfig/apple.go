@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"net/http"
+	"strings"
 )
 
 // HasProfile reports whether there is an incoming and an outgoing server, which a profile requires.
@@ -66,10 +67,31 @@ func (s Settings) profile(address, name string) []byte {
       <key>OutgoingMailServerUsername</key><string>%[3]s</string>
       <key>OutgoingPasswordSameAsIncomingPassword</key><true/>
     </dict>
-  </array>
+%[9]s  </array>
 </dict>
 </plist>
-`, uuid("profile "+address), uuid("account "+address), escape(address), name, kind, escape(s.Host), in.Port, out.Port)
+`, uuid("profile "+address), uuid("account "+address), escape(address), name, kind, escape(s.Host), in.Port, out.Port, s.davPayloads(address))
+}
+
+// davPayloads returns the profile's calendar and contacts accounts. They name no principal URL, which
+// would reveal the account's ID; the device finds it through the well-known URIs.
+func (s Settings) davPayloads(address string) (b []byte) {
+	for _, server := range s.DAVServers() {
+		service := strings.ToLower(string(server.Protocol))
+		b = fmt.Appendf(b, `    <dict>
+      <key>PayloadType</key><string>com.apple.%[1]s.account</string>
+      <key>PayloadVersion</key><integer>1</integer>
+      <key>PayloadIdentifier</key><string>covey.%[1]s.%[2]s</string>
+      <key>PayloadUUID</key><string>%[2]s</string>
+      <key>%[3]sAccountDescription</key><string>%[4]s</string>
+      <key>%[3]sHostName</key><string>%[5]s</string>
+      <key>%[3]sPort</key><integer>%[6]d</integer>
+      <key>%[3]sUseSSL</key><true/>
+      <key>%[3]sUsername</key><string>%[4]s</string>
+    </dict>
+`, service, uuid(service+" "+address), server.Protocol, escape(address), escape(server.Host), server.Port)
+	}
+	return b
 }
 
 // uuid returns a name-based UUID (RFC 9562 section 5.8).

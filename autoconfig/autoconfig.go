@@ -32,6 +32,7 @@ type Ports struct {
 type Settings struct {
 	Host  string `json:"host"`
 	Ports Ports  `json:"ports"`
+	DAV   DAV    `json:"-"` // the same on all nodes
 }
 
 // A Protocol is a protocol that mail clients use.
@@ -42,6 +43,9 @@ const (
 	IMAP Protocol = "IMAP"
 	POP3 Protocol = "POP3"
 	SMTP Protocol = "SMTP"
+
+	CalDAV  Protocol = "CalDAV"
+	CardDAV Protocol = "CardDAV"
 )
 
 // A Server is one way to connect.

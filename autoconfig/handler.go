@@ -28,7 +28,8 @@ type Site struct {
 	// DomainHost, if not nil, returns the host name that replaces Settings.Host for a domain, or "".
 	DomainHost func(domain string) string
 
-	CalDAV, CardDAV string // the URLs of the calendar and contacts servers; empty if there is none
+	CalDAV, CardDAV string // the URLs of external calendar and contacts servers; empty if there is none
+	DAVPath         string // the path of the built-in server, for a service without such a URL; may be empty
 }
 
 // A Route is a handler and its http.ServeMux pattern.
@@ -41,7 +42,7 @@ type Route struct {
 
 // Routes returns the routes to register.
 func (s Site) Routes() []Route {
-	routes := slices.Concat(davRoutes("caldav", s.CalDAV), davRoutes("carddav", s.CardDAV), absentRoutes(), []Route{
+	routes := slices.Concat(s.davRoutes("caldav", s.CalDAV), s.davRoutes("carddav", s.CardDAV), s.davRootRoutes(), absentRoutes(), []Route{
 		{Pattern: "GET /.well-known/mta-sts.txt", Handler: s.servePolicy},
 		{Pattern: "GET /mail/config-v1.1.xml", Handler: s.serveThunderbird, AllowHTTP: true},
 		{Pattern: "GET /.well-known/autoconfig/mail/config-v1.1.xml", Handler: s.serveThunderbird, AllowHTTP: true},

@@ -31,5 +31,21 @@ func (s Settings) Thunderbird(domain string) []byte {
     </%[1]s>
 `, element, strings.ToLower(string(server.Protocol)), escape(s.Host), server.Port, socket)
 	}
-	return append(b, "  </emailProvider>\n</clientConfig>\n"...)
+	b = append(b, "  </emailProvider>\n"...)
+	// Thunderbird 153 ignores these elements and uses RFC 6764, but other clients read the file too. Some
+	// expect Mozilla's serverURL, and others the url of the draft.
+	for _, server := range s.DAVServers() {
+		element := "calendar"
+		if server.Protocol == CardDAV {
+			element = "addressBook"
+		}
+		b = fmt.Appendf(b, `  <%[1]s type="%[2]s">
+    <username>%%EMAILADDRESS%%</username>
+    <authentication>http-basic</authentication>
+    <serverURL>%[3]s</serverURL>
+    <url>%[3]s</url>
+  </%[1]s>
+`, element, strings.ToLower(string(server.Protocol)), escape(s.DAVURL()))
+	}
+	return append(b, "</clientConfig>\n"...)
 }

@@ -132,6 +132,8 @@ func protocolLabel(protocol string) string {
 	switch protocol {
 	case "web":
 		return "Browser"
+	case "dav":
+		return "CalDAV/CardDAV"
 	case "submission":
 		return "SMTP"
 	}

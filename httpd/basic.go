@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/logon"
 )
 
@@ -29,6 +30,10 @@ const (
 
 // serveBasic authenticates a request for a Basic route, and runs it on the account's leader node.
 func (s *Server) serveBasic(w http.ResponseWriter, r *http.Request) {
+	if !feature.Collections.On(s.cfg.Directory.Level()) {
+		retryLater(w, "calendars and contacts are unavailable until all nodes are upgraded")
+		return
+	}
 	c := s.Client(r)
 	a, err := s.authenticate(r, c)
 	if err != nil {

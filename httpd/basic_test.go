@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -175,6 +176,14 @@ func TestIncompleteBodyIsNotAcknowledged(t *testing.T) {
 	r := s.davRequest("PUT", "body")
 	r.Body = io.NopCloser(iotest.ErrReader(io.ErrUnexpectedEOF))
 	s.expect(r, 408)
+}
+
+func TestBasicWaitsForUpgrade(t *testing.T) {
+	dir, _ := directorytest.AtLevel(t, feature.Collections.Level()-1)
+	directorytest.Add(t, dir, "alice@example.org", secretHash)
+	s := newSiteWith(t, dir)
+	s.Register(basicRoute(echoBody))
+	s.expect(s.davRequest("PROPFIND", ""), 503)
 }
 
 func FuzzDecodeCredential(f *testing.F) {

@@ -21,7 +21,7 @@ import (
 func (n *Node) publicRoutes() []httpd.Route {
 	site := autoconfig.Site{
 		Local: n.engine.directory.Local, Settings: n.clientSettings, ProfileSettings: n.openedSettings, Policy: n.control.Policy,
-		CalDAV: n.cfg.DAV.CalDAV, CardDAV: n.cfg.DAV.CardDAV, DomainHost: domainHostsOf(n).offer,
+		CalDAV: n.cfg.DAV.CalDAV, CardDAV: n.cfg.DAV.CardDAV, DAVPath: davPath, DomainHost: domainHostsOf(n).offer,
 	}
 	routes := []httpd.Route{{Pattern: acme.HTTPPattern, Handler: n.acme.ServeHTTP, AllowHTTP: true}}
 	for _, r := range site.Routes() {
@@ -45,7 +45,8 @@ func (n *Node) openedSettings(r *http.Request) autoconfig.Settings {
 	if entry, ok := r.Context().Value(http.LocalAddrContextKey).(cluster.EntryAddr); ok {
 		all := n.control.Endpoints(r.Context())
 		if i := slices.IndexFunc(all, func(e control.Endpoint) bool { return e.Node == entry.Node }); i >= 0 {
-			s = all[i].Settings
+			s.Host = all[i].Host
+			s.Ports = all[i].Ports
 		}
 	}
 	opened := fullHostname(r.Host)
@@ -78,7 +79,7 @@ func (n *Node) endpoint() control.Endpoint {
 			IMAPS: publicPort(l, "imaps", 993), IMAP: publicPort(l, "imap", 143), POP3S: publicPort(l, "pop3s", 995), POP3: publicPort(l, "pop3", 110),
 			Submissions: publicPort(l, "submissions", 465), Submission: publicPort(l, "submission", 587),
 			HTTPS: publicPort(l, "https", 443), HTTP: publicPort(l, "http", 80),
-		}},
+		}, DAV: n.cfg.DAV.builtIn(n.engine.directory)},
 	}
 }
 

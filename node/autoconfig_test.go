@@ -33,6 +33,7 @@ func TestClientSettingsNameTheOpenedHost(t *testing.T) {
 		}
 		get("/settings/clients").expect(t, fmt.Sprintf("%s<br>Port %d,", want, n.endpoint().Ports.IMAPS))
 		get("/settings/clients/profile").expect(t, "<string>"+want+"</string>")
+		get("/settings/clients").expect(t, fmt.Sprintf("https://%s:%d/dav/", want, n.endpoint().Ports.HTTPS))
 		get("/mail.mobileconfig?emailaddress=alice@example.org").expect(t, "<string>"+want+"</string>")
 	}
 	for _, n := range []*Node{a, b} {

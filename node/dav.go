@@ -5,13 +5,26 @@ import (
 	"net/url"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/autoconfig"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 )
 
-// DAVConfig is the [dav] table. Covey has no calendar or contacts server, but its http and https
-// listeners can redirect clients to one. Use the same values on every node.
+const davPath = "/dav/"
+
+// DAVConfig is the [dav] table. Covey serves calendars and contacts on its http and https listeners. These
+// keys send clients to another server instead. Use the same values on every node.
 type DAVConfig struct {
-	CalDAV  string `toml:"caldav"`  // URL to which /.well-known/caldav redirects, such as "https://dav.example.org/". If empty, the response is 404.
-	CardDAV string `toml:"carddav"` // URL to which /.well-known/carddav redirects. If empty, the response is 404.
+	CalDAV  string `toml:"caldav"`  // URL to which /.well-known/caldav redirects, such as "https://dav.example.org/". If empty, clients use Covey's own calendars.
+	CardDAV string `toml:"carddav"` // URL to which /.well-known/carddav redirects. If empty, clients use Covey's own address books.
+}
+
+// builtIn returns the services to advertise as Covey's own.
+func (c DAVConfig) builtIn(dir *directory.Service) autoconfig.DAV {
+	if !feature.Collections.On(dir.Level()) {
+		return autoconfig.DAV{}
+	}
+	return autoconfig.DAV{Calendars: c.CalDAV == "", Contacts: c.CardDAV == "", Path: davPath, Origin: dir.WebmailURL()}
 }
 
 func (c DAVConfig) validate() error {

@@ -18,6 +18,12 @@ func (v settingsHandler) clientSettings() autoconfig.Settings {
 	if v.s.cfg.DomainHost != nil {
 		s.Host = cmp.Or(v.s.cfg.DomainHost(v.account.Address.Domain), s.Host)
 	}
+	if s.DAVURL() == "" { // behind a proxy whose name is not configured, or on the local host
+		s.DAV.Origin = "http://" + v.r.Host
+		if v.client.TLS {
+			s.DAV.Origin = "https://" + v.r.Host
+		}
+	}
 	return s
 }
 

@@ -22,3 +22,13 @@ func TestMailClientSettings(t *testing.T) {
 		t.Errorf("profile:\n%s", got)
 	}
 }
+
+func TestDAVClientSettings(t *testing.T) {
+	s := newSite(t)
+	s.shows("/settings/clients", "-CardDAV")
+	settings := autoconfig.Settings{Host: "dav.example.org", DAV: autoconfig.DAV{Contacts: true, Path: "/dav/"}}
+	s.cfg.Clients = func() autoconfig.Settings { return settings }
+	s.shows("/settings/clients", "CardDAV", "/dav/", "-CalDAV", "-dav.example.org") // the page's own host
+	settings.Ports.HTTPS = 8443
+	s.shows("/settings/clients", "https://dav.example.org:8443/dav/")
+}

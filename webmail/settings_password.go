@@ -54,6 +54,8 @@ func protocolName(lang *i18n.Language, protocol string) string {
 		return "POP3"
 	case logon.ProtocolManageSieve:
 		return "ManageSieve"
+	case logon.ProtocolDAV:
+		return "CalDAV/CardDAV"
 	case "submission":
 		return "SMTP"
 	case Service:

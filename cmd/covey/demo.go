@@ -194,6 +194,8 @@ Read alice's mail:
   curl -sS -u alice@{{.Domain}}:{{.Password}} pop3://{{.At.pop3}}/$(curl -sS -u alice@{{.Domain}}:{{.Password}} pop3://{{.At.pop3}}/ | grep -c .)
   mutt -f 'imap://alice%40{{.Domain}}:{{.Password}}@{{.At.imap}}/INBOX'
 
+Calendars and contacts (CalDAV, CardDAV): http://{{.At.http}}/dav/
+
 Inspect the node:
   {{.Self}} status --data {{.Dir}}
   curl -sS http://{{.At.metrics}}/metrics

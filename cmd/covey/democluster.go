@@ -63,6 +63,7 @@ func (c *demoCmd) runCluster(ctx context.Context, io stdio, dir string) (err err
 
 const demoClusterText = `
 Log in as alice@%[1]s, password %[2]s, on any node that is up.
+Calendar and contacts apps (CalDAV, CardDAV) use the same addresses as webmail.
 Inspect the cluster: %[3]s status --data %[4]s
 
 Every second, bob@%[1]s (same password) gets a message through one node,

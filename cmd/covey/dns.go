@@ -64,6 +64,7 @@ var purposes = map[string]string{
 	"autoconfig":   "optional: automatic setup of Thunderbird and other mail clients",
 	"autodiscover": "optional: automatic setup of Outlook",
 	"SRV":          "optional: ports for mail clients (SRV)",
+	"DAV":          "optional: automatic setup of calendars and contacts (CalDAV, CardDAV)",
 }
 
 // printZone prints the records in zone file syntax.

@@ -86,7 +86,9 @@ func (d *Doctor) CheckRecords(domain string, a admin.DNSAnswer) bool {
 	if !d.addRecords(domain, a.Records) {
 		return false
 	}
-	if missing := slices.DeleteFunc(slices.Clone(a.Optional), func(r admin.DNSRecord) bool { return *r.OK }); len(missing) > 0 {
+	// A domain may have its calendars elsewhere, or none, so their records cause no warning.
+	missing := slices.DeleteFunc(slices.Clone(a.Optional), func(r admin.DNSRecord) bool { return *r.OK || r.Purpose == "DAV" })
+	if len(missing) > 0 {
 		d.Add("dns", admin.FindingWarning, fmt.Sprintf("%s has %s to publish or fix, for MTA-STS and automatic client setup", domain, textclean.Plural(len(missing), "optional record")),
 			"see `covey domain dns "+domain+" --check`")
 	}

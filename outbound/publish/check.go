@@ -72,7 +72,7 @@ func (c *checker) check(ctx context.Context, r Record) (string, error) {
 		return c.dkim(ctx, r)
 	case DMARC:
 		return c.dmarc(ctx)
-	case MTASTS, Autoconfig, Autodiscover, SRV:
+	case MTASTS, Autoconfig, Autodiscover, SRV, DAV:
 		return c.optional(ctx, r)
 	}
 	return c.reverse(ctx, r)

@@ -15,6 +15,7 @@ const (
 	Autoconfig   Purpose = "autoconfig"
 	Autodiscover Purpose = "autodiscover"
 	SRV          Purpose = "SRV"
+	DAV          Purpose = "DAV"
 )
 
 // Services describes what the cluster offers in addition to receiving mail.
@@ -26,6 +27,9 @@ type Services struct {
 	PolicyHosts  []string // the MX names that the policy allows
 
 	SRV []Service
+
+	DAV     []Service // CalDAV and CardDAV (RFC 6764); only those that are on
+	DAVPath string    // their context path
 }
 
 // A Service is a service for mail clients (RFC 6186, RFC 8314).
@@ -52,14 +56,25 @@ func Optional(p Plan) (list []Record) {
 		list = append(list, webRecords(p, Autodiscover, "autodiscover.")...)
 	}
 	for _, s := range p.Services.SRV {
-		r := Record{Purpose: SRV, Name: "_" + s.Name + "._tcp." + p.Domain, Type: "SRV", Data: "0 0 0 ."}
-		if len(s.Targets) == 0 {
-			list = append(list, r)
-		}
-		for _, t := range s.Targets {
-			r.Data, r.target = fmt.Sprintf("%d 1 %d %s.", s.Priority, t.Port, t.Host), t
-			list = append(list, r)
-		}
+		list = append(list, s.records(SRV, p.Domain)...)
+	}
+	for _, s := range p.Services.DAV {
+		records := s.records(DAV, p.Domain)
+		list = append(list, records...)
+		list = append(list, txtRecord(DAV, records[0].Name, "path="+p.Services.DAVPath))
+	}
+	return list
+}
+
+// records returns the service's SRV records, of which there is at least one.
+func (s Service) records(purpose Purpose, domain string) (list []Record) {
+	r := Record{Purpose: purpose, Name: "_" + s.Name + "._tcp." + domain, Type: "SRV", Data: "0 0 0 ."}
+	if len(s.Targets) == 0 {
+		list = append(list, r)
+	}
+	for _, t := range s.Targets {
+		r.Data, r.target = fmt.Sprintf("%d 1 %d %s.", s.Priority, t.Port, t.Host), t
+		list = append(list, r)
 	}
 	return list
 }
@@ -90,6 +105,9 @@ func webRecords(p Plan, purpose Purpose, prefix string) (list []Record) {
 func (c *checker) optional(ctx context.Context, r Record) (string, error) {
 	switch r.Type {
 	case "TXT":
+		if r.Purpose == DAV {
+			return c.contextPath(ctx, r)
+		}
 		return c.policyRecord(ctx, r)
 	case "SRV":
 		return c.service(ctx, r)
@@ -140,6 +158,23 @@ func (c *checker) policyRecord(ctx context.Context, r Record) (string, error) {
 		return "multiple MTA-STS records found, so senders ignore them all: keep only this one", nil
 	case tag(list[0], "id") != tag(r.text, "id"):
 		return "the ID is not that of the current policy, so senders may keep an older one: replace it with this record", nil
+	}
+	return "", nil
+}
+
+// contextPath checks the TXT record of a DAV service (RFC 6764 section 4).
+func (c *checker) contextPath(ctx context.Context, r Record) (string, error) {
+	list, err := c.dns.TXT(ctx, r.Name)
+	if err != nil {
+		return "", err
+	}
+	for _, text := range list {
+		if strings.HasPrefix(text, "path=") && text != r.text {
+			return fmt.Sprintf("clients are sent to %.100q: replace it with this record", text), nil
+		}
+	}
+	if !slices.Contains(list, r.text) {
+		return "no path record found: publish this record", nil
 	}
 	return "", nil
 }

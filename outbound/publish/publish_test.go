@@ -186,3 +186,22 @@ func FuzzParseSPF(f *testing.F) {
 		}
 	})
 }
+
+func TestDAVRecords(t *testing.T) {
+	p := Plan{Domain: "example.org", Services: Services{
+		DAV: []Service{{Name: "caldavs", Targets: []Target{{"mail.example.org", 443}}}}, DAVPath: "/dav/",
+	}}
+	records := Optional(p)
+	if len(records) != 2 || records[0].Data != "0 1 443 mail.example.org." {
+		t.Fatalf("got %+v", records)
+	}
+	for text, want := range map[string]string{`"path=/dav/"`: "", `"path=/SOGo/"`: "replace it", `"other"`: "no path record"} {
+		dns := dnsstub.Start(t, 0)
+		publishAll(dns, records)
+		dns.Set("_caldavs._tcp.example.org", "TXT", text)
+		got := Check(t.Context(), resolver(t, dns), p, records)
+		if got[0].Text != "" || !strings.Contains(got[1].Text, want) || want == "" && got[1].Text != "" {
+			t.Errorf("%s: got %+v, want %q", text, got, want)
+		}
+	}
+}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/covey-mail/covey/autoconfig"
 	"github.com/covey-mail/covey/outbound/publish"
@@ -44,5 +46,33 @@ func (c *Checker) services(ctx context.Context, notes []string) (publish.Service
 		slices.SortStableFunc(service.Targets, func(a, b publish.Target) int { return cmp.Compare(a.Host, b.Host) })
 		all.SRV = append(all.SRV, service)
 	}
+	dav := c.cfg.Endpoint().DAV
+	all.DAV = davServices(dav, endpoints, all.Shared)
+	all.DAVPath = dav.Path
 	return all, notes
+}
+
+// davServices returns the DAV services that the nodes offer. It never describes one as off, because the
+// domain may use another server for it.
+func davServices(dav autoconfig.DAV, endpoints []Endpoint, sharedHost string) (list []publish.Service) {
+	targets := make(map[autoconfig.Protocol][]publish.Target)
+	for _, e := range endpoints {
+		settings := autoconfig.Settings{Host: cmp.Or(sharedHost, e.Host), Ports: e.Ports, DAV: dav}
+		for _, server := range settings.DAVServers() {
+			if _, err := netip.ParseAddr(server.Host); err == nil { // an SRV target must be a name
+				continue
+			}
+			t := publish.Target{Host: strings.ToLower(strings.TrimSuffix(server.Host, ".")), Port: server.Port}
+			if !slices.Contains(targets[server.Protocol], t) {
+				targets[server.Protocol] = append(targets[server.Protocol], t)
+			}
+		}
+	}
+	for _, protocol := range []autoconfig.Protocol{autoconfig.CalDAV, autoconfig.CardDAV} {
+		if found := targets[protocol]; len(found) > 0 {
+			slices.SortStableFunc(found, func(a, b publish.Target) int { return cmp.Compare(a.Host, b.Host) })
+			list = append(list, publish.Service{Name: strings.ToLower(string(protocol)) + "s", Targets: found})
+		}
+	}
+	return list
 }

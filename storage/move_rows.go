@@ -274,6 +274,9 @@ func (row *movedMailbox) store(a *arrival) error {
 		return covey.Errorf(covey.Corrupt, "the copy of mailbox %q has %d messages of %d bytes, but the original has %d of %d",
 			row.Name, mb.Messages, mb.Bytes, row.Messages, row.Bytes)
 	}
+	if acct := a.t.account(a.id); acct != nil && row.Use == Collection {
+		acct.messages -= int64(mb.Messages) // counted as mail while the copy had no special use
+	}
 	id := mb.ID
 	mb.Mailbox = row.Mailbox
 	mb.ID, mb.Account, mb.horizon, mb.runs = id, a.id, row.horizon, uint32(len(row.expunged))

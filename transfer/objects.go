@@ -86,15 +86,3 @@ func (o Objects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Re
 	}
 	return results[0].Err
 }
-
-// checkCollections rejects commands for collections while a replica may be unable to apply them.
-func (h handler) checkCollections(cmds []storage.Command) error {
-	for _, cmd := range cmds {
-		_, writes := cmd.(storage.WriteObjects)
-		box, _ := cmd.(storage.ImportMailbox)
-		if (writes || box.Use == storage.Collection) && h.cfg.AllowCollections != nil {
-			return h.cfg.AllowCollections()
-		}
-	}
-	return nil
-}

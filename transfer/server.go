@@ -22,9 +22,6 @@ type ServerConfig struct {
 	// ProposeAll proposes commands in order on the shard's leader. If it is nil, the Server is
 	// read-only.
 	ProposeAll func(context.Context, covey.ShardID, []storage.Command) ([]*storage.Result, error)
-
-	// AllowCollections returns an error until every node supports collections. Nil means that all do.
-	AllowCollections func() error
 }
 
 // A Server answers the requests of a Client. It is safe for concurrent use.
@@ -323,9 +320,6 @@ func (h handler) apply(ctx context.Context, fields []byte) ([]byte, error) {
 	}
 	req, cmds, err := decodeCommands(fields)
 	if err != nil {
-		return nil, err
-	}
-	if err := h.checkCollections(cmds); err != nil {
 		return nil, err
 	}
 	payload := 0

@@ -171,6 +171,9 @@ func (w *model) draw(rt *rapid.T) storage.Command {
 	if rapid.IntRange(0, 5).Draw(rt, "importing") == 5 {
 		return w.drawImport(rt, a)
 	}
+	if rapid.IntRange(0, 5).Draw(rt, "objects") == 5 {
+		return w.drawObjects(rt, a)
+	}
 	switch rapid.IntRange(-4, 27).Draw(rt, "kind") {
 	default:
 		return w.deliver(rt)

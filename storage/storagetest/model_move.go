@@ -30,7 +30,7 @@ func (w *model) move(rt *rapid.T) {
 	}}
 	here := moveSide{w.state, Shard, func(c storage.Command) *storage.Result { return w.apply(rt, c) }}
 	mailboxes := func() []storage.Mailbox {
-		list, err := w.state.Mailboxes(a)
+		list, err := allMailboxes(w.state, a)
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -40,8 +40,12 @@ func (w *model) move(rt *rapid.T) {
 		return list
 	}
 	before := mailboxes()
+	usage, _ := w.state.Account(a)
 	accountMove{rt, a, w.next(), here, there}.run()
 	accountMove{rt, a, w.next(), there, here}.run()
+	if now, err := w.state.Account(a); err != nil || now.Messages != usage.Messages {
+		rt.Fatalf("account %d had %d messages, and now has %d: %v", a, usage.Messages, now.Messages, err)
+	}
 	if d := cmp.Diff(before, mailboxes()); d != "" {
 		rt.Fatalf("mailboxes of account %d (-before +after):\n%s", a, d)
 	}

@@ -34,7 +34,7 @@ func dumpRetained(t testing.TB, state storage.State) (d retainedDump) {
 			t.Fatal(err)
 		}
 		d.Totals = append(d.Totals, total)
-		d.Entries = append(d.Entries, retainedOf(t, state, storage.RetainedQuery{Account: a})...)
+		d.Entries = append(d.Entries, retainedOf(t, state, storage.RetainedQuery{Account: a, Kind: storage.RetainedAll})...)
 		d.Newest = append(d.Newest, retainedOf(t, state, storage.RetainedQuery{Account: a, Newest: true})...)
 	}
 	return d

@@ -342,7 +342,7 @@ func dump(t testing.TB, state storage.State) stateDump {
 			t.Fatalf("scheduled messages of account %d: %v", a, err)
 		}
 		p.Letters = append(p.Letters, scheduled...)
-		list, err := state.Mailboxes(a)
+		list, err := allMailboxes(state, a)
 		if err != nil {
 			t.Fatalf("mailboxes of account %d: %v", a, err)
 		}

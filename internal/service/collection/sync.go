@@ -106,7 +106,7 @@ func expiredTombstones(all []*Entry) int {
 	if len(all) == 0 {
 		return 0
 	}
-	cutoff := all[len(all)-1].Modified().Add(-tombstoneLifetime)
+	cutoff := all[len(all)-1].Modified().Add(-tombstoneLifetime).Truncate(tombstoneLifetime / 6)
 	return slices.IndexFunc(all, func(e *Entry) bool { return e.Modified().After(cutoff) })
 }
 

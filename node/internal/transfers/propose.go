@@ -13,8 +13,17 @@ func (s *Service) proposeAll(ctx context.Context, shard covey.ShardID, cmds []st
 	if !feature.Routes.On(s.cfg.Directory.Level()) && slices.ContainsFunc(cmds, hasJournal) {
 		return nil, feature.Routes.Denied()
 	}
+	if !feature.Collections.On(s.cfg.Directory.Level()) && slices.ContainsFunc(cmds, changesCollection) {
+		return nil, feature.Collections.Denied()
+	}
 	adaptToLevel(cmds, s.cfg.Directory.Level())
 	return s.cfg.Shards.ProposeAll(ctx, shard, cmds)
+}
+
+func changesCollection(cmd storage.Command) bool {
+	_, writes := cmd.(storage.WriteObjects)
+	box, _ := cmd.(storage.ImportMailbox)
+	return writes || box.Use == storage.Collection
 }
 
 // hasJournal reports whether a command restores a journal entry, which an older replica cannot decode.

@@ -6,7 +6,6 @@ package transfers
 import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/route"
@@ -36,13 +35,6 @@ func New(cfg Config) *Service {
 		Shards:     cfg.Shards,
 		Mailboxes:  cfg.Mailboxes,
 		ProposeAll: s.proposeAll,
-
-		AllowCollections: func() error {
-			if !feature.Collections.On(cfg.Directory.Level()) {
-				return feature.Collections.Denied()
-			}
-			return nil
-		},
 	})
 	cfg.Links.Handle(cluster.MethodTransfer, s.serveTransfer)
 	return s

@@ -103,7 +103,7 @@ func (t *Timeline) replaces(e *entry, s span) bool {
 		return true // an earlier override may have moved the instance into s
 	}
 	found := t.overlaps(t.occurrence(master, id, id), s)
-	if !found && changesFuture(e.Component) {
+	if !found && e.changesFuture {
 		t.repeat(master, t.series.share(id.utc), 0, s, func(o occurrence) bool {
 			found = t.overlaps(o, s)
 			return !found

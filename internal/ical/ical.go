@@ -8,6 +8,10 @@
 // and is lossy: malformed lines are skipped, a line is cut at 8 KiB, a value at 4 KiB and a parameter
 // value at 400 bytes, and the caller limits the size of the file. Only the first 200 rules of a zone
 // are evaluated.
+//
+// A Timeline expands recurrence within a budget of steps. Rules count on the wall clock, and a time
+// that daylight saving time skips is moved forward, not dropped. Split and Writer convert between whole
+// files and objects.
 package ical
 
 import (

@@ -9,7 +9,7 @@ import (
 
 // lines yields each unfolded line of a text (RFC 5545 section 3.1) with its source, which includes
 // the line ending and any empty lines after it. If lenient is set, the soft line breaks of
-// quoted-printable values are folds too.
+// quoted-printable values are folds too, and a fold may follow empty lines.
 func lines(text string, lenient bool) iter.Seq2[string, string] {
 	if lenient && !strings.Contains(strings.TrimSpace(text), "\n") { // the line endings of classic Mac OS
 		text = strings.ReplaceAll(text, "\r", "\n")
@@ -19,11 +19,11 @@ func lines(text string, lenient bool) iter.Seq2[string, string] {
 			source := rest
 			var line string
 			line, rest = cutLine(rest)
-			if isFold(rest) || lenient && strings.HasSuffix(strings.TrimRight(line, " \t"), "=") {
-				u := unfolder{parsed: !lenient}
+			if isFold(skipEmptyLines(rest)) || strings.HasSuffix(strings.TrimRight(line, " \t"), "=") {
+				u := unfolder{lenient: lenient}
 				line, rest = u.unfold(line, rest)
 			}
-			rest = strings.TrimLeft(rest, "\r\n")
+			rest = skipEmptyLines(rest)
 			if !yield(line, source[:len(source)-len(rest)]) {
 				return
 			}
@@ -37,10 +37,13 @@ func cutLine(text string) (line, rest string) {
 	return strings.TrimRight(line, "\r"), rest
 }
 
+func skipEmptyLines(s string) string { return strings.TrimLeft(s, "\r\n") }
+
 func isFold(s string) bool { return s != "" && (s[0] == ' ' || s[0] == '\t') }
 
 // An unfolder collects the physical lines of one content line.
 type unfolder struct {
+	lenient   bool
 	line      []byte
 	encoding  string
 	parsed    bool // encoding is known; parsing at every break would take quadratic time
@@ -63,6 +66,9 @@ var (
 func (u *unfolder) unfold(first, text string) (line, rest string) {
 	u.add(first)
 	for text != "" {
+		if u.lenient && !u.softBreak {
+			text = skipEmptyLines(text)
+		}
 		next, after := cutLine(text)
 		if !u.join(next) {
 			break
@@ -97,6 +103,7 @@ func (u *unfolder) add(part string) {
 	start := len(u.line)
 	u.line = append(u.line, part...)
 	content, marked := strings.CutSuffix(strings.TrimRight(part, " \t"), "=")
+	marked = marked && u.lenient
 	if marked && !u.parsed && start < maxLine && bytes.IndexByte(u.line, ':') >= 0 {
 		u.encoding = parseLine(string(u.line)).encoding()
 		u.parsed = true

@@ -11,9 +11,9 @@ type entry struct {
 	start, id moment // id is the RECURRENCE-ID, or else start
 	length    duration
 
-	timed                       bool // start is set, perhaps from DUE
-	hasStart, hasEnd, hasLength bool // DTSTART, DTEND or DUE, and DURATION
-	recurs, override            bool
+	timed                           bool // start is set, perhaps from DUE
+	hasStart, hasEnd, hasLength     bool // DTSTART, DTEND or DUE, and DURATION
+	recurs, override, changesFuture bool
 }
 
 // An occurrence is the internal form of an Instance.
@@ -23,9 +23,16 @@ type occurrence struct {
 	end       int64 // in UTC
 }
 
+// entry remembers its result, because each of thousands of alarms may ask for one large entry.
 func (t *Timeline) entry(c *Component) *entry {
-	t.steps.spend(1 + len(c.Lines)/4)
-	e := &entry{Component: c}
+	if t.entries[c] == nil {
+		t.entries[c] = t.readEntry(c)
+	}
+	return t.entries[c]
+}
+
+func (t *Timeline) readEntry(c *Component) *entry {
+	e := &entry{Component: c, changesFuture: changesFuture(c)}
 	start := startLine(c)
 	e.start, e.timed = t.moment(start)
 	e.hasStart = e.timed && start.Name != "DUE"
@@ -107,6 +114,9 @@ func (t *Timeline) loadSeries() *series {
 // moments yields the times of a property, each with its length if it is a PERIOD.
 func (t *Timeline) moments(l *Line) iter.Seq2[moment, *duration] {
 	return func(yield func(moment, *duration) bool) {
+		if !t.steps.spend(1 + (len(l.params)+len(l.value))/16) {
+			return
+		}
 		zone := t.zoneOf(l)
 		for p, ok := range l.periods {
 			m := t.resolve(p.start, zone)
@@ -154,7 +164,7 @@ func (t *Timeline) occurrences(e *entry, s span) iter.Seq[occurrence] {
 			t.repeat(e, t.loadSeries().share(-forever), 0, s, yield)
 			return
 		}
-		if !yield(t.occurrence(e, e.start, e.id)) || !changesFuture(e.Component) || t.loadSeries().master == nil {
+		if !yield(t.occurrence(e, e.start, e.id)) || !e.changesFuture || t.loadSeries().master == nil {
 			return
 		}
 		id := t.align(e.id)

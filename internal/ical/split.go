@@ -13,6 +13,10 @@ import (
 
 const maxProblems = 1000
 
+// maxComponents keeps memory proportional to the size of a file. An entry costs about 600 bytes more
+// than its text, and no program writes entries that are this short.
+func maxComponents(size int) int { return 1000 + size/64 }
+
 // A File is a calendar file that is being imported.
 type File struct {
 	Name, Description string // of the first calendar that has one
@@ -57,14 +61,14 @@ func (f *File) report(p Problem) {
 }
 
 // SplitMemory returns the most memory that Split and File.Objects hold for n bytes, without the input.
-func SplitMemory(n int) int64 { return 12*int64(n) + ParseMemory(min(n, MaxSize)) + 256<<10 }
+func SplitMemory(n int) int64 { return 12*int64(n) + ParseMemory(min(n, MaxSize)) + 1<<20 }
 
 // Split reads an iCalendar or vCalendar file in a Unicode encoding or in Windows-1252. It repairs what
 // it can and reports the rest in Problems. The same file always gives the same objects. The only
 // error, which matches ErrSyntax, is that the file is not a calendar.
 func Split(data []byte) (*File, error) {
 	f := &File{byUID: make(map[string]*group), pieces: make(map[pieceKey]*piece), zones: make(map[zoneKey]string)}
-	s := splitter{file: f, header: new(header), number: 1}
+	s := splitter{file: f, header: new(header), number: 1, remaining: maxComponents(len(data))}
 	for line, source := range lines(string(listfile.Text(data)), true) {
 		s.read(line, source)
 		s.number += strings.Count(source, "\n")
@@ -92,6 +96,7 @@ type splitter struct {
 	number     int    // of the current line
 	found      bool   // the file has a calendar or an entry
 	inCalendar bool
+	remaining  int // of maxComponents
 }
 
 // A draft is a component that is being read.
@@ -165,7 +170,7 @@ func (s *splitter) readHeader(l *Line) {
 	case "BEGIN":
 		s.note(fmt.Sprintf("invalid component name %.60q", l.value))
 	case "END":
-		f.report(Problem{Line: s.number, Cause: fmt.Sprintf("%.60q has no BEGIN line", l.value), Skipped: true})
+		f.report(Problem{Line: s.number, Cause: fmt.Sprintf("%.60q has no BEGIN line", l.value), Skipped: isEntry(keyword(l.value))})
 	}
 }
 
@@ -181,8 +186,11 @@ func (s *splitter) finish() {
 	if d.depth > 0 && d.failure == "" {
 		note("END:" + c.Name + " is missing, so the entry may be incomplete")
 	}
+	s.remaining--
 	switch {
 	case d.failure != "":
+	case s.remaining < 0:
+		d.failure = "the file has too many nearly empty entries"
 	case c.Name == "VTIMEZONE":
 		s.file.addZone(s.header, c)
 	case !isEntry(c.Name):

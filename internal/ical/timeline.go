@@ -39,6 +39,7 @@ type Timeline struct {
 	cal      *Component
 	floating TimeZone
 	steps    budget
+	entries  map[*Component]*entry
 
 	// These are filled when they are first needed.
 	definitions map[string]*Component
@@ -50,7 +51,7 @@ type Timeline struct {
 // NewTimeline returns the timeline of a VCALENDAR whose entries have one UID. Dates, floating times
 // and times in an unknown zone are taken to be in the given zone.
 func NewTimeline(cal *Component, floating TimeZone) *Timeline {
-	return &Timeline{cal: cal, floating: floating, steps: maxSteps}
+	return &Timeline{cal: cal, floating: floating, steps: maxSteps, entries: make(map[*Component]*entry)}
 }
 
 // An Instance is one occurrence of an entry. Its times are in UTC.

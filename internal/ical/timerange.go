@@ -96,7 +96,7 @@ func (t *Timeline) triggers(alarm *Component, s span) bool {
 	}
 	offset, ok := parseDuration(trigger.Value())
 	parent := t.parent(alarm)
-	if !ok || parent == nil || startLine(parent) == nil {
+	if !ok || parent == nil || !t.entry(parent).timed {
 		return false
 	}
 	near := span{s.from - offset.nominal() - again.total, s.to - offset.nominal()}

@@ -2,15 +2,22 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"net/url"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/autoconfig"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/node/internal/dav"
 )
 
-const davPath = "/dav/"
+const davPath = dav.Path
 
 // DAVConfig is the [dav] table. Covey serves calendars and contacts on its http and https listeners. These
 // keys send clients to another server instead. Use the same values on every node.
@@ -41,4 +48,27 @@ func checkDAVURL(key, text string) error {
 		return covey.Errorf(covey.Invalid, "[dav] %s must not contain a user name or password, because the URL is public", key)
 	}
 	return nil
+}
+
+// davRoutes creates the CalDAV and CardDAV handler, and returns its routes.
+func davRoutes(n *Node) []httpd.Route {
+	users := account.Config{Directory: n.engine.directory, Logger: n.log, Collections: n.engine.collections}
+	h := dav.New(dav.Config{
+		Calendars: n.cfg.DAV.CalDAV == "",
+		Contacts:  n.cfg.DAV.CardDAV == "",
+		Open: func(mail *mailbox.Account) *collection.Store {
+			return n.engine.collections.Open(mailbox.Objects{Account: mail})
+		},
+		ConvertContacts: func(ctx context.Context, a directory.Account, mail *mailbox.Account) error {
+			return account.New(users, a, mail).ConvertContacts(ctx)
+		},
+		Language: func(ctx context.Context, a directory.Account) *i18n.Language {
+			return account.NoticeLanguage(ctx, n.engine.directory, n.engine.mailboxes, a)
+		},
+		Level:  n.engine.directory.Level,
+		Memory: n.memory.requests,
+		Logger: n.servers.log,
+	})
+	n.metrics.MustRegister(h.Collectors()...)
+	return h.Routes()
 }

@@ -1,0 +1,95 @@
+package dav
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/covey-mail/covey/internal/service/collection"
+)
+
+var errResourceType = violates("D:valid-resourcetype", "a home can hold only calendars, or only address books")
+
+// serveMkcol serves MKCALENDAR and extended MKCOL (RFC 5689).
+func serveMkcol(q *request) error {
+	if err := checkVacant(q); err != nil {
+		return err
+	}
+	root := "C:mkcalendar"
+	if q.Method == "MKCOL" {
+		root = "D:mkcol"
+	}
+	body, err := q.readXML()
+	notXML := errors.Is(err, errXMLSyntax) && !strings.Contains(q.Header.Get("Content-Type"), "xml")
+	if notXML || body != nil && body.name != root {
+		return reject(http.StatusUnsupportedMediaType, "the body must be the XML element "+storedName(root))
+	}
+	if err != nil {
+		return err
+	}
+	changes, err := parsePatch(body)
+	if err != nil {
+		return err
+	}
+	if q.Method == "MKCOL" && !slices.Contains(changes.names, "D:resourcetype") {
+		return errResourceType
+	}
+	changes.creating = true
+	p := collection.Properties{Other: map[string]string{}}
+	if changes.apply(q.target, &p) != nil {
+		if q.Method == "MKCOL" {
+			q.out.beginXML(http.StatusForbidden, "D:mkcol-response")
+		} else if invalid := changes.failures["C:calendar-timezone"]; invalid != nil {
+			return invalid // a precondition of the method itself
+		} else {
+			q.out.beginXML(http.StatusForbidden, "C:mkcalendar-response")
+		}
+		changes.print(q.out)
+		return nil
+	}
+	owner, err := q.open(q.target)
+	if err != nil {
+		return err
+	}
+	q.out.status = http.StatusCreated
+	return owner.store.Create(q.Context(), q.target.key(), p)
+}
+
+// checkVacant checks that a collection can be created at the target.
+func checkVacant(q *request) error {
+	at := q.target
+	_, err := q.resolve(at)
+	if !isMissing(err) {
+		return cmp.Or(err, collection.ErrExists)
+	}
+	kind := at.tree
+	if q.Method == "MKCALENDAR" {
+		kind = calendars
+	}
+	switch {
+	case at.is(atCollection) && at.tree == kind:
+		return checkConditions(q, nil)
+	case at.object != "" && errors.Is(err, collection.ErrNoCollection):
+		return errNoParent
+	case kind == calendars, kind == addressBooks:
+		return violates(kind.resourceType+"-collection-location-ok", "the collection must be directly inside its home")
+	}
+	return reject(http.StatusForbidden, "no collection can be created here")
+}
+
+func deleteCollection(q *request) error {
+	r, err := q.resolveTarget()
+	if err != nil {
+		return err
+	}
+	if !r.is(atCollection) {
+		return violates("D:need-privileges", "this collection cannot be deleted")
+	}
+	token := ""
+	if q.list("If-Match") != "" || len(q.ifLists) > 0 {
+		token = r.folder.Token()
+	}
+	return r.owner.store.Drop(q.Context(), r.key(), token)
+}

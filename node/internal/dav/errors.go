@@ -1,0 +1,97 @@
+package dav
+
+import (
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/vcard"
+)
+
+// A rejection is an error that repeating the request would not fix.
+type rejection struct {
+	status    int
+	condition string // the failed precondition as XML, if it has a name (RFC 4918 section 16)
+	reason    string
+}
+
+var (
+	errForeign  = violates("D:need-privileges", "the URL belongs to another account")
+	errNoParent = reject(http.StatusConflict, "the parent collection does not exist")
+	errTooMuch  = &rejection{http.StatusInsufficientStorage, "<D:number-of-matches-within-limits/>", "the result is too large"}
+)
+
+func reject(status int, reason string) *rejection { return &rejection{status: status, reason: reason} }
+
+func badRequest(reason string) *rejection { return reject(http.StatusBadRequest, reason) }
+
+func violates(condition, reason string) *rejection {
+	return &rejection{http.StatusForbidden, tag(condition, ""), reason}
+}
+
+// Error implements error.
+func (r *rejection) Error() string { return r.reason }
+
+func (r *rejection) send(w http.ResponseWriter) {
+	if r.condition == "" {
+		http.Error(w, r.reason, r.status)
+		return
+	}
+	w.Header().Set("Content-Type", xmlType)
+	w.WriteHeader(r.status)
+	reason := tag("D:responsedescription", escape(r.reason))
+	_, _ = io.WriteString(w, openDocument("D:error")+r.condition+reason+"</D:error>\n") // the client may be gone
+}
+
+// storeErrors are the permanent errors of the store. The first match counts.
+var storeErrors = []struct {
+	err       error
+	status    int
+	condition string
+}{
+	{collection.ErrNoCollection, http.StatusNotFound, ""},
+	{collection.ErrNoObject, http.StatusNotFound, ""},
+	{collection.ErrCondition, http.StatusPreconditionFailed, ""},
+	{collection.ErrExists, http.StatusMethodNotAllowed, "<D:resource-must-be-null/>"},
+	{collection.ErrName, http.StatusForbidden, "<D:name-allowed/>"},
+	{collection.ErrDefault, http.StatusForbidden, ""},
+	{collection.ErrToken, http.StatusForbidden, "<D:valid-sync-token/>"},
+	{collection.ErrComponent, http.StatusForbidden, "<C:supported-calendar-component/>"},
+	{ical.ErrComponent, http.StatusForbidden, "<C:supported-calendar-component/>"},
+	{ical.ErrObject, http.StatusForbidden, "<C:valid-calendar-object-resource/>"},
+	{ical.ErrSyntax, http.StatusForbidden, "<C:valid-calendar-data/>"},
+	{vcard.ErrSyntax, http.StatusForbidden, "<CR:valid-address-data/>"},
+	{collection.ErrNoUID, http.StatusForbidden, "<CR:valid-address-data/>"},
+	{collection.ErrFull, http.StatusInsufficientStorage, "<D:quota-not-exceeded/>"},
+	{collection.ErrTooMany, http.StatusInsufficientStorage, "<D:quota-not-exceeded/>"},
+	{collection.ErrProperties, http.StatusInsufficientStorage, ""},
+	{covey.OverQuota, http.StatusInsufficientStorage, "<D:quota-not-exceeded/>"},
+	{covey.DiskFull, http.StatusInsufficientStorage, "<D:sufficient-disk-space/>"},
+}
+
+// rejectionOf returns the response to an error at a location, or nil if the client should retry.
+func rejectionOf(err error, at location) *rejection {
+	if r, ok := errors.AsType[*rejection](err); ok {
+		return r
+	}
+	if conflict, ok := errors.AsType[*collection.UIDConflict](err); ok {
+		at.object = conflict.Name
+		return &rejection{http.StatusConflict, tag(at.tree.prefix+"no-uid-conflict", href(at.path())), conflict.Error()}
+	}
+	if errors.Is(err, collection.ErrTooBig) {
+		return violates(at.tree.prefix+"max-resource-size", covey.BoundOf(err, ""))
+	}
+	for _, known := range storeErrors {
+		if errors.Is(err, known.err) {
+			return &rejection{known.status, known.condition, covey.BoundOf(err, known.err.Error())}
+		}
+	}
+	return nil
+}
+
+func isMissing(err error) bool {
+	return errors.Is(err, collection.ErrNoObject) || errors.Is(err, collection.ErrNoCollection)
+}

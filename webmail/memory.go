@@ -45,6 +45,8 @@ func costOf(route string) routeCost {
 		return routeCost{base: downloadMemory}
 	case "GET " + exportPath:
 		return routeCost{base: downloadMemory + 2*pageMemory} // a compressor and a page of the message list
+	case "POST /settings/calendars/import", "POST /settings/calendars/deleted":
+		return routeCost{base: 8 * pageMemory} // the index of a large collection, and the report
 	case "GET /frame":
 		return routeCost{base: downloadMemory, readsTexts: true}
 	case "GET /write", "POST /save", "POST /send", "POST /later", "POST /schedule", "POST /keep", "POST /settle", "POST /attach",

@@ -63,6 +63,13 @@ var routes = map[string]func(*request) error{
 	"GET /settings/clients":         on(settingsHandler.showClients),
 	"GET /settings/clients/profile": on(settingsHandler.downloadProfile),
 
+	"GET /settings/calendars":          on(collectionsHandler.showCollections),
+	"POST /settings/calendars":         on(collectionsHandler.changeCollection),
+	"POST /settings/calendars/import":  on(collectionsHandler.importFile),
+	"GET /settings/calendars/download": on(collectionsHandler.download),
+	"GET /settings/calendars/deleted":  on(collectionsHandler.showDeleted),
+	"POST /settings/calendars/deleted": on(collectionsHandler.recoverDeleted),
+
 	"GET /settings/export": on(exportHandler.showExport),
 	"GET " + exportPath:    on(exportHandler.download),
 

@@ -35,6 +35,7 @@ func tabs(lang *i18n.Language) []tab {
 		{URL: "/settings/password", Label: lang.T("Password")},
 		{URL: "/settings/logins", Label: lang.T("Sessions")},
 		{URL: "/settings/clients", Label: lang.T("Devices")},
+		{URL: collectionsPath, Label: lang.T("Calendars")},
 		{URL: "/settings/export", Label: lang.T("settings::Export")},
 	}
 }

@@ -21,6 +21,9 @@ type tree struct {
 	unsupported  string   // the precondition that another media type violates
 	mediaTypes   []string // the first is used in responses
 	versions     []string
+
+	badFilter       string // the precondition that an invalid filter violates
+	collation, test string // the defaults of these attributes in a filter
 }
 
 var (
@@ -34,6 +37,9 @@ var (
 		unsupported:  "C:supported-calendar-data",
 		mediaTypes:   []string{"text/calendar"},
 		versions:     []string{"2.0"},
+		badFilter:    "C:valid-filter",
+		collation:    "i;ascii-casemap",
+		test:         "allof",
 	}
 	addressBooks = &tree{
 		segment:      "addressbooks",
@@ -44,6 +50,9 @@ var (
 		unsupported:  "CR:supported-address-data",
 		mediaTypes:   []string{"text/vcard", "text/x-vcard", "text/directory"},
 		versions:     []string{"3.0", "4.0"},
+		badFilter:    "CR:supported-filter",
+		collation:    "i;unicode-casemap",
+		test:         "anyof",
 	}
 	trees = []*tree{principals, calendars, addressBooks}
 )

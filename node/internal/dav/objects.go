@@ -23,6 +23,8 @@ func serveGet(q *request) error {
 		return err
 	case r.is(atObject):
 		return sendObject(q, r)
+	case r.is(atCollection):
+		return sendCollection(q, r)
 	}
 	q.out.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	q.out.print("Enter this address in a calendar or contacts app that supports CalDAV or CardDAV.\n")

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/covey-mail/covey/internal/ical"
 	"github.com/covey-mail/covey/internal/service/collection"
 )
 
@@ -236,14 +235,6 @@ func setComponents(_ location, p *collection.Properties, e *element) *rejection 
 	}
 	if len(p.Components) == 0 {
 		return violates("C:supported-calendar-component", "a calendar holds events, tasks or journal entries")
-	}
-	return nil
-}
-
-func checkTimeZone(text string) *rejection {
-	cal, err := ical.Parse([]byte(text))
-	if err != nil || len(cal.Children) != 1 || cal.Children[0].Name != "VTIMEZONE" {
-		return violates("C:valid-calendar-data", "the time zone must be a VCALENDAR with one VTIMEZONE")
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package dav
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/ical"
 )
 
 // maxProperties limits the names in a request. Each is repeated for every resource.
@@ -20,7 +22,7 @@ type selection struct {
 	namesOnly bool // propname
 	minimal   bool // omit the properties that a resource lacks
 
-	views  map[string]view       // by name of the data property; nil for the stored bytes
+	views  map[*tree]view        // nil for the stored bytes
 	nested map[string]*selection // for expand-property
 }
 
@@ -34,7 +36,7 @@ func parseSelection(q *request, body *element) (*selection, error) {
 		all:       list == nil,
 		namesOnly: body.child("D:propname") != nil,
 		minimal:   q.honor("return=minimal") || strings.EqualFold(q.Header.Get("Brief"), "t"),
-		views:     map[string]view{},
+		views:     map[*tree]view{},
 	}
 	if s.all {
 		list = body.child("D:include")
@@ -44,8 +46,28 @@ func parseSelection(q *request, body *element) (*selection, error) {
 	}
 	for _, e := range list.elements() {
 		s.add(e.name)
+		var err error
+		switch e.name {
+		case calendars.dataName:
+			s.views[calendars], err = parseView(e, calendars, calendarView)
+		case addressBooks.dataName:
+			s.views[addressBooks], err = parseView(e, addressBooks, addressView)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	return s, nil
+}
+
+func parseView(e *element, t *tree, parse func(*element) (view, error)) (view, error) {
+	if err := t.checkType(e.attr("content-type")); err != nil {
+		return nil, err
+	}
+	if version := e.attr("version"); version != "" && !slices.Contains(t.versions, version) {
+		return nil, violates(t.unsupported, "unsupported version of the format")
+	}
+	return parse(e)
 }
 
 func (s *selection) add(name string) {
@@ -152,10 +174,13 @@ func (s *selection) dataOf(q *request, r *resource) ([]byte, error) {
 		return nil, err
 	}
 	q.out.remaining += 2 * r.entry.Size // with its escapes
-	if render := s.views[r.tree.dataName]; render != nil {
-		return render(q, r)
+	data := r.data
+	var err error
+	if render := s.views[r.tree]; render != nil {
+		data, err = render(q, r)
 	}
-	return r.data, nil
+	// The client may read slowly, so release the memory for parsing first.
+	return data, cmp.Or(q.memory.borrow(q.Context(), int64(len(r.data)+len(data))), err)
 }
 
 // respond writes the DAV:response for a resource. If an object has just been deleted, it writes nothing
@@ -167,7 +192,7 @@ func (s *selection) respond(q *request, r *resource, path string) error {
 	}
 	data, dataErr := s.dataOf(q, r) // first, so that the ETag is that of the data
 	var found []value
-	var absent, corrupt []string
+	var absent, corrupt, endless []string
 	for i, name := range names {
 		v, err := value{name: name, data: data}, dataErr
 		if !r.is(atObject) || name != r.tree.dataName {
@@ -178,6 +203,8 @@ func (s *selection) respond(q *request, r *resource, path string) error {
 			found = append(found, v)
 		case errors.Is(err, covey.Corrupt):
 			corrupt = append(corrupt, name)
+		case errors.Is(err, ical.ErrTooManyInstances):
+			endless = append(endless, name)
 		case !errors.Is(err, errAbsent):
 			return err
 		case i < len(s.names) && !s.minimal:
@@ -185,15 +212,16 @@ func (s *selection) respond(q *request, r *resource, path string) error {
 		}
 	}
 	q.out.print("<D:response>", href(path))
-	if len(found) > 0 || len(absent)+len(corrupt) == 0 {
+	if len(found) > 0 || len(absent)+len(corrupt)+len(endless) == 0 {
 		if err := s.printValues(q, found); err != nil {
 			return err
 		}
 	}
 	q.out.printPropstat(absent, http.StatusNotFound, "")
 	q.out.printPropstat(corrupt, http.StatusInternalServerError, "")
+	q.out.printPropstat(endless, errTooMuch.status, errTooMuch.condition)
 	q.out.print("</D:response>\n")
-	return q.out.check()
+	return cmp.Or(q.Context().Err(), q.out.check())
 }
 
 func (s *selection) printValues(q *request, values []value) error {

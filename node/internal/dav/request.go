@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/ical"
 	"github.com/covey-mail/covey/internal/memory"
 )
 
@@ -24,6 +25,7 @@ type request struct {
 	user    *principal // who has logged in; a resource has its own owner
 	target  location
 	ifLists []ifList
+	zone    *ical.TimeZone // for floating times, if a query names one
 	out     *response
 	memory  allowance
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/ical"
 	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -36,6 +37,7 @@ type resource struct {
 type folder struct {
 	*collection.Collection
 	properties *collection.Properties
+	zone       *ical.TimeZone
 }
 
 // ownerOf returns the owner of a location, if the user has access to it.

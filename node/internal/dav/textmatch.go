@@ -1,6 +1,7 @@
 package dav
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -51,4 +52,42 @@ func combine[T any](tests []T, all bool, passes func(T) bool) bool {
 		}
 	}
 	return all || len(tests) == 0
+}
+
+// A textMatch is a text-match element of either protocol.
+type textMatch struct {
+	pattern string // folded
+	fold    func(string) string
+	compare func(text, pattern string) bool
+	negate  bool
+}
+
+func parseTextMatches(parent *element, t *tree) (list []textMatch, _ error) {
+	for e := range parent.all(t.prefix + "text-match") {
+		collation := e.attr("collation")
+		if collation == "" || collation == "default" {
+			collation = t.collation
+		}
+		negate := cmp.Or(e.attr("negate-condition"), "no")
+		m := textMatch{
+			fold:    collations[collation],
+			compare: matchTypes[cmp.Or(e.attr("match-type"), "contains")],
+			negate:  negate == "yes",
+		}
+		if m.fold == nil {
+			return nil, violates(t.prefix+"supported-collation", "unknown collation")
+		}
+		if m.compare == nil || !m.negate && negate != "no" || len(e.content) > maxPatternBytes {
+			return nil, violates(t.badFilter, "invalid text-match")
+		}
+		m.pattern = m.fold(string(e.content))
+		list = append(list, m)
+	}
+	return list, nil
+}
+
+// matches tests the values of one property or parameter.
+func (m textMatch) matches(values ...string) bool {
+	found := slices.ContainsFunc(values, func(v string) bool { return m.compare(m.fold(v), m.pattern) })
+	return found != m.negate
 }

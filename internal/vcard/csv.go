@@ -26,6 +26,10 @@ func (s *splitter) readCSV(file *File) (err error) {
 			t.layout = layout
 			copy(t.columns[:], layout.Columns())
 		}
+		if strings.Trim(strings.Join(values, ""), "`-=_ ") == "" { // a rule, or the end of pasted text
+			s.report.StrayLines++
+			return nil
+		}
 		return s.finish(&draft{card: *t.card(values)}, Complete)
 	})
 	for i, omitted := range t.omitted {

@@ -63,6 +63,8 @@ func TestSplitNamesWhatIsLeftOut(t *testing.T) {
 	}})
 	_, report = split(t, strings.Repeat(wrap("3.0", ""), maxProblems+2))
 	equal(t, report.MoreProblems, 2)
+	_, report = split(t, "Name,Email\n---,---\nAnn,a@a.example\n```")
+	equal(t, report, Report{StrayLines: 2})
 }
 
 func TestSplitSeparatesPeopleWithOneUID(t *testing.T) {

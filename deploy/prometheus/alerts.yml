@@ -343,6 +343,15 @@ groups:
         annotations:
           summary: 'Logins get temporary errors on {{ $labels.instance }}'
           description: 'Those users cannot read or send mail. covey status shows migrating accounts, and problems with the SQL or LDAP server.'
+      - alert: CoveyDAVFailing
+        expr: >-
+          sum by (job, instance) (rate(covey_dav_requests_total{result="failed"}[30m])) > 0
+          or sum by (job, instance) (rate(covey_dav_corrupt_objects_total[30m])) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'Calendars or contacts fail to synchronize on {{ $labels.instance }}'
+          description: 'The log shows the accounts and the cause.'
       - alert: CoveyPasswordGuessing
         expr: sum by (job) (rate(covey_logon_tries_total{outcome="limited"}[5m])) > 1
         for: 5m

@@ -34,8 +34,15 @@ func foldASCII(s string) string {
 	}, s)
 }
 
-// foldUnicode implements RFC 5051.
-func foldUnicode(s string) string { return strings.ToTitle(norm.NFKD.String(s)) }
+// foldUnicode implements RFC 5051. In a very long value it leaves ligatures and the like alone, because
+// decomposing them can make text eleven times larger.
+func foldUnicode(s string) string {
+	const longValue = 16 << 10
+	if len(s) > longValue {
+		return strings.ToTitle(norm.NFD.String(s))
+	}
+	return strings.ToTitle(norm.NFKD.String(s))
+}
 
 func supportedCollations(_ *request, r *resource) (content string, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(collations)) {

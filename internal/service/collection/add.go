@@ -16,6 +16,7 @@ const (
 	Present                      // the account has it, with the same content
 	Different                    // the account has another version, which was kept
 	Replaced                     // see MergeOptions.Replace
+	Removed                      // see MergeOptions.KeepDeletions
 )
 
 // Add stores an object unless the collection has one with its UID, so it can be repeated. If the name is

@@ -14,13 +14,17 @@ import (
 // A Deleted is an object or collection that can still be recovered.
 type Deleted struct {
 	*Entry
-	ID   uint64 // storage.Retained.ID
-	Key  Key
-	Time time.Time
+	ID    uint64 // storage.Retained.ID
+	Key   Key
+	Time  time.Time
+	Index uint64 // storage.Retained.Index
 }
 
-// IsCollection reports whether d is a collection. Its objects have their own entries.
-func (d Deleted) IsCollection() bool { return d.Type == properties }
+// DecodeDeleted decodes a retained object.
+func DecodeDeleted(r *storage.Retained) (Deleted, error) {
+	key, e, err := decodeEntry(&r.Message)
+	return Deleted{e, r.ID, key, r.Deleted, r.Index}, err
+}
 
 // EachDeleted calls fn for what can be recovered, newest first, until it returns an error. It starts
 // after the given ID, or with the newest for 0.
@@ -31,11 +35,11 @@ func (s *Store) EachDeleted(ctx context.Context, after uint64, fn func(Deleted) 
 			return err
 		}
 		for _, r := range page {
-			key, e, err := decodeEntry(&r.Message)
+			d, err := DecodeDeleted(&r)
 			if err != nil {
 				return err
 			}
-			if err := fn(Deleted{e, r.ID, key, r.Deleted}); err != nil {
+			if err := fn(d); err != nil {
 				return err
 			}
 			after = r.ID

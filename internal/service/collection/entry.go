@@ -87,6 +87,12 @@ func (e *Entry) MayOverlap(start, end time.Time) bool {
 	return (start.IsZero() || start.Unix()-margin <= e.last) && (end.IsZero() || end.Unix()+margin >= e.first)
 }
 
+// IsCollection reports whether e stands for a collection. Its objects have their own entries.
+func (e *Entry) IsCollection() bool { return e.Type == properties }
+
+// Body returns the ID of the content in its shard, which is the log index at which it was stored.
+func (e *Entry) Body() covey.BodyID { return e.body }
+
 func (e *Entry) live() bool { return e != nil && e.Type > properties }
 
 // describe validates the content of an object, and returns its entry without a name.

@@ -105,6 +105,9 @@ func (c *Collection) Read(ctx context.Context, e *Entry) (Object, error) {
 	return Object{}, errBusy
 }
 
+// Version returns the content of exactly the given version, which may be a deleted one.
+func (s *Store) Version(ctx context.Context, e *Entry) ([]byte, error) { return s.content(ctx, e) }
+
 func (s *Store) content(ctx context.Context, e *Entry) ([]byte, error) {
 	body, err := s.backend.Body(ctx, e.body)
 	if err != nil {

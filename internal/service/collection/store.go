@@ -139,6 +139,18 @@ func (s *Store) List(ctx context.Context, kind Kind) ([]*Collection, error) {
 	return list, nil
 }
 
+// Stored returns the calendars and address books to which anything was ever written.
+func (s *Store) Stored(ctx context.Context) (all []*Collection, _ error) {
+	for _, kind := range []Kind{Calendar, AddressBook} {
+		list, err := s.List(ctx, kind)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, list...)
+	}
+	return slices.DeleteFunc(all, func(c *Collection) bool { return !c.Stored() }), nil
+}
+
 // Collection returns a collection, or ErrNoCollection.
 func (s *Store) Collection(ctx context.Context, key Key) (*Collection, error) {
 	list, err := s.List(ctx, key.Kind)

@@ -19,6 +19,9 @@ const (
 	runTimeLayout     = "20060102T150405.000000Z"
 	maxManifest       = 64 << 20
 	manifestVersion   = 1
+
+	// collectionsVersion has the same layout. It stops older versions, which would take collections for folders.
+	collectionsVersion = 2
 )
 
 // Info describes a complete run.
@@ -50,6 +53,8 @@ type manifest struct {
 	directory  ref      // a list of chunks: the other pages of the directory
 	shards     []ref    // the shardIndex of shard i+1
 
+	collections bool // this run, or one that it builds on, has a calendar or address book
+
 	object   string
 	degraded bool // one of the two copies in the object is corrupt
 }
@@ -69,7 +74,11 @@ func (m *manifest) counters() []*int64 {
 
 func (m *manifest) encode() []byte {
 	var e listEncoder
-	e.uint(manifestVersion)
+	if m.collections {
+		e.uint(collectionsVersion)
+	} else {
+		e.uint(manifestVersion)
+	}
 	e.string(m.repository)
 	e.b = append(e.b, m.Cluster[:]...)
 	e.int(m.Finished.UnixMicro())
@@ -91,10 +100,11 @@ func (m *manifest) encode() []byte {
 
 func decodeManifest(b []byte) (*manifest, error) {
 	d := newListDecoder(b)
-	if v := d.Uint(); v != manifestVersion {
+	v := d.Uint()
+	if v != manifestVersion && v != collectionsVersion {
 		return nil, covey.Errorf(covey.Invalid, "it has format %d, which needs a newer version of Covey", v)
 	}
-	m := &manifest{repository: d.String()}
+	m := &manifest{repository: d.String(), collections: v == collectionsVersion}
 	copy(m.Cluster[:], d.Raw(len(m.Cluster)))
 	m.Finished = time.UnixMicro(d.Int()).UTC()
 	for _, n := range m.counters() {

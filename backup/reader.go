@@ -212,6 +212,8 @@ type Account struct {
 	Folders []Folder // sorted by name
 	Hidden  []string // default folders that the user had deleted
 
+	Collections []Folder // the hidden mailboxes of calendars and address books
+
 	records []chunk
 }
 
@@ -243,11 +245,15 @@ func (r *Reader) Account(ctx context.Context, a transfer.Account) (*Account, err
 	if err != nil {
 		return nil, err
 	}
-	out := &Account{Folders: make([]Folder, len(list.folders)), Hidden: list.hidden, records: list.records}
-	for i, f := range list.folders {
+	out := &Account{Folders: make([]Folder, 0, len(list.folders)), Hidden: list.hidden, records: list.records}
+	for _, f := range list.folders {
 		t := f.totals()
 		f.Account, f.Messages, f.Bytes = a.ID, uint32(t.messages), t.bytes
-		out.Folders[i] = Folder(f)
+		if f.Use == storage.Collection {
+			out.Collections = append(out.Collections, Folder(f))
+		} else {
+			out.Folders = append(out.Folders, Folder(f))
+		}
 	}
 	return out, nil
 }

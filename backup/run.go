@@ -44,7 +44,7 @@ type RunResult struct {
 // to read it again.
 type Lost struct {
 	Account string // address, or id:N if it has none; empty for some queued messages
-	Folder  string // empty for a queued message
+	Folder  string // empty for a queued message; may also be a phrase such as "calendar default"
 	UID     covey.UID
 	Reason  string
 
@@ -289,6 +289,9 @@ func (b *run) usable(chunks []chunk) bool {
 func (b *run) commit(ctx context.Context, m *manifest) error {
 	m.shards = make([]ref, len(b.shards))
 	for i, s := range b.shards {
+		if s.base != nil && s.base.collections { // unchanged accounts were not read
+			m.collections = true
+		}
 		var err error
 		if m.shards[i], err = s.putIndex(ctx); err != nil {
 			return err

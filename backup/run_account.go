@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/sievestore"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -66,7 +67,12 @@ func (s *shardRun) copyAccount(ctx context.Context, f storage.Fingerprint, old a
 	}
 	entry = accountEntry{id: a.account.ID, sum: f.Sum}
 	for i := range a.list.folders {
-		entry.add(a.list.folders[i].totals())
+		t := a.list.folders[i].totals()
+		if a.list.folders[i].Use == storage.Collection {
+			b.manifest.collections = true
+			t = totals{messages: t.lost, lost: t.lost} // objects count only if they are unreadable
+		}
+		entry.add(t)
 	}
 	// If a record was added after the fingerprint was taken, deleting it would restore that
 	// fingerprint.
@@ -194,7 +200,8 @@ func (a *accountRun) updateFolder(ctx context.Context, f *folder, old folder, ch
 	if err != nil || !exact && (changes.Complete || !changed) { // deleted, or the old pages are of no use
 		f.pages, f.HighestModSeq = nil, 0
 	}
-	return exact, nil
+	// An object that is gone may have been edited. Without another pass, the run would have neither version.
+	return exact && (u.gone == 0 || f.Use != storage.Collection), nil
 }
 
 // reportLost reports the unreadable messages that are in the final list.
@@ -210,7 +217,7 @@ func (a *accountRun) reportLost(ctx context.Context) error {
 			}
 			for _, m := range list {
 				if m.Body.lost {
-					a.run.reportLost(Lost{Folder: f.Name, UID: m.UID, Reason: reasonLost, id: a.account.ID})
+					a.run.reportLost(Lost{Folder: collection.Label(f.Name), UID: m.UID, Reason: reasonLost, id: a.account.ID})
 				}
 			}
 		}

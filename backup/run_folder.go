@@ -57,7 +57,9 @@ func (u *folderUpdate) mergeBatch(ctx context.Context) error {
 			return err
 		}
 	}
-	u.run.progress.Messages += int64(len(u.batch))
+	if u.box.Use != storage.Collection {
+		u.run.progress.Messages += int64(len(u.batch))
+	}
 	notify(u.run.opts.Progress, u.run.progress)
 	u.batch = u.batch[:0]
 	return nil

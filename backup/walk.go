@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/storage"
 )
 
 // A blobSet is a set of blobs, at about one bit for each.
@@ -157,17 +158,23 @@ func (w *walker) queue(ctx context.Context, chunks []chunk, part string) error {
 
 func (w *walker) account(ctx context.Context, e accountEntry) error {
 	s := accountScope("", e.id)
-	walkPage := func(p page) error {
-		return walkList(ctx, w, listVisit(p.list, s, p.messages), decodeMessages, func(list []Message) error {
+	walkPage := func(p page, weight int64) error {
+		return walkList(ctx, w, listVisit(p.list, s, weight*p.messages), decodeMessages, func(list []Message) error {
 			for i := range list {
-				w.report(visit{blobs: list[i].Body.pieces, scope: s, messages: 1})
+				w.report(visit{blobs: list[i].Body.pieces, scope: s, messages: weight})
 			}
 			return nil
 		})
 	}
 	return walkList(ctx, w, listVisit(e.list, s, e.messages), decodeAccount, func(a accountList) error {
 		w.leaves(a.records, s)
-		return forEach(func(f folder) error { return forEach(walkPage)(f.pages) })(a.folders)
+		return forEach(func(f folder) error {
+			weight := int64(1)
+			if f.Use == storage.Collection { // objects do not count as messages
+				weight = 0
+			}
+			return forEach(func(p page) error { return walkPage(p, weight) })(f.pages)
+		})(a.folders)
 	})
 }
 

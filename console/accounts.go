@@ -328,6 +328,7 @@ func (v *request) confirmRemoval(u admin.User) error {
 	if keep := v.s.cfg.Control.KeepDeleted(); keep > 0 {
 		effects[1] = mail + " will be deleted permanently in " + formatDuration(keep) + ", or earlier if a disk runs low. Until then you can recover the account."
 	}
+	effects = append(effects, "Its calendars and contacts will be deleted with the mail.")
 	aliases, err := callIfAllowed(v, ops.AliasesTo, admin.Name{Name: u.Address})
 	if err != nil && !errors.Is(err, covey.NotFound) {
 		return err

@@ -77,6 +77,7 @@ func (v *request) leave() error {
 	}
 	req := admin.LeaveRequest{
 		Address: account.Address, Disable: v.checked("disable"), RemoveTokens: v.checked("tokens"), CopyTo: v.field("colleague"), Remove: v.checked("remove"),
+		WithCalendars: v.checked("calendars"),
 	}
 	if v.field("forward") != v.field("forward_shown") {
 		req.Forward = new(splitAddresses(v.field("forward")))
@@ -121,6 +122,7 @@ func (v *request) leaveEffects(account accountPage, req admin.LeaveRequest) (eff
 		add(*req.Reply != "", "People who write to the account will get your reply.")
 	}
 	add(req.CopyTo != "", "All mail will be copied to "+req.CopyTo+". Everyone who can open that mailbox can then read it.")
+	add(req.WithCalendars, "The calendars and address books will be copied too, including private events.")
 	add(req.Remove, "Once the copy is verified, the account will be removed. Forwarding and the reply then end, and new mail is rejected.")
 	add(req.Remove && account.Origin != "", "The account will reappear unless you also remove it from the account source.")
 	lookups := control.LeaveLookups{

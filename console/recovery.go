@@ -30,6 +30,7 @@ type deletedFolder struct {
 type recoveryPage struct {
 	accountPage
 	Folders   []deletedFolder
+	Objects   int64 // deleted calendars, address books and their items
 	Truncated bool
 	Keep      string // how long deleted mail is kept; empty if it is not
 	Backups   backupList
@@ -43,6 +44,10 @@ func (v *request) showRecovery() (err error) {
 	if page.Folders, page.Truncated, err = v.deletedFolders(page.Address); err != nil {
 		return err
 	}
+	if i := slices.IndexFunc(page.Folders, func(f deletedFolder) bool { return f.Name == "" }); i >= 0 {
+		page.Objects = page.Folders[i].Messages
+		page.Folders = slices.Delete(page.Folders, i, i+1)
+	}
 	if keep := v.s.cfg.Control.KeepDeleted(); keep > 0 {
 		page.Keep = formatDuration(keep)
 	}
@@ -52,7 +57,8 @@ func (v *request) showRecovery() (err error) {
 	return v.show("account-recover", page.Address, page)
 }
 
-// deletedFolders groups an account's deleted mail by folder, most recently deleted first.
+// deletedFolders groups an account's deleted mail by folder, most recently deleted first. Events and
+// contacts are grouped under the empty name.
 func (v *request) deletedFolders(address string) (list []deletedFolder, truncated bool, err error) {
 	folders := make(map[string]deletedFolder)
 	req := admin.DeletedRequest{Name: address}
@@ -91,6 +97,7 @@ func (v *request) undelete() error {
 	if res.Folders > 0 {
 		notice += " and " + plural(res.Folders, "folder")
 	}
+	notice += andObjects(res.Objects)
 	if req.ToInbox {
 		notice += " to the Inbox"
 	}
@@ -103,28 +110,39 @@ func (v *request) undelete() error {
 	return v.done(accountURL("recover", address), notice)
 }
 
+// andObjects continues a count of messages.
+func andObjects(n int64) string {
+	if n == 0 {
+		return ""
+	}
+	return " and " + plural(n, "calendar or contact item")
+}
+
 // restore restores mail from a backup, after a dry run that the administrator confirms.
 func (v *request) restore() error {
 	req := admin.BackupRestoreRequest{Address: v.field("address"), Run: v.field("run"), Folder: v.field("folder"), DryRun: !v.confirmed()}
 	back := accountURL("recover", req.Address)
 	res, err := call(v, ops.BackupRestore, req)
-	var outbound string
+	var notes string
 	if res.Outbound > 0 {
-		outbound = " The restore also puts " + plural(res.Outbound, "outbound message") + " back in the queue, on hold, because queued mail may have been sent since the backup."
+		notes = " The restore also puts " + plural(res.Outbound, "outbound message") + " back in the queue, on hold, because queued mail may have been sent since the backup."
+	}
+	if res.DifferentObjects > 0 {
+		notes += " The account keeps its version of " + plural(res.DifferentObjects, "calendar or contact item") + " that changed since the backup."
 	}
 	switch {
 	case err != nil:
 		return err
 	case req.DryRun:
 		return v.confirm(confirmation{Title: "Restore the mail of " + req.Address + "?", Button: "Restore", Safe: true, Cancel: back, Effects: []string{
-			plural(res.Restored, "message") + " (" + formatSize(res.Bytes) + ") will be added from the backup. That includes mail that the user deleted on purpose." + outbound,
+			plural(res.Restored, "message") + " (" + formatSize(res.Bytes) + ")" + andObjects(res.Objects) + " will be added from the backup. That includes mail that the user deleted on purpose." + notes,
 			"The account already has " + plural(res.Present, "message") + " of the backup. Nothing is overwritten or deleted.",
 			"Keep the page open until the restore is complete. If it is interrupted, you can safely repeat it.",
 		}})
 	case !res.Complete:
-		return invalid("Restored " + plural(res.Restored, "message") + ", but some data could not be restored, including " + plural(res.Failed, "message") + ". An earlier backup may have it." + outbound)
+		return invalid("Restored " + plural(res.Restored, "message") + ", but some data could not be restored, including " + plural(res.Failed, "message") + ". An earlier backup may have it." + notes)
 	}
-	return v.done(back, "Restored "+plural(res.Restored, "message")+"."+outbound)
+	return v.done(back, "Restored "+plural(res.Restored, "message")+andObjects(res.Objects)+"."+notes)
 }
 
 // A backupList holds the backups in the repository, newest first.
@@ -199,7 +217,7 @@ func (v *request) purgeAccount() error {
 	}
 	if !v.confirmed() {
 		return v.confirm(confirmation{Title: "Delete " + a.Address + " permanently?", Button: "Delete permanently", Cancel: "/accounts/removed", Effects: []string{
-			"All of its mail, contacts and settings will be deleted now.", "This cannot be undone, except from a backup.",
+			"All of its mail, calendars, contacts and settings will be deleted now.", "This cannot be undone, except from a backup.",
 		}})
 	}
 	if _, err := call(v, ops.UserPurge, admin.Name{Name: "id:" + strconv.FormatUint(uint64(a.ID), 10)}); err != nil {

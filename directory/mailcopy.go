@@ -26,6 +26,8 @@ type MailCopy struct {
 	Repeat    bool      // an earlier copy was verified, so the colleague may have moved its messages
 	Requested time.Time // tells one request from the next
 
+	Collections bool // copy calendars and address books too; requires LevelCollections
+
 	By   Issuer // the administrator
 	Role string // as in an AuditEntry
 
@@ -61,6 +63,8 @@ const (
 	mailCopyPrefix  = "mail-copy-"
 	mailCopyVersion = 1
 
+	mailCopyWithCollections = 2 // the version if Collections is set; it has the same layout
+
 	maxMailCopies = 500 // per colleague; well below maxDumpedAuthenticators
 	maxCopyText   = 255 // bytes in Folder, By.Name and Problem, so that a MailCopy fits in maxAuthenticator
 )
@@ -70,7 +74,11 @@ func mailCopyName(from covey.AccountID) string {
 }
 
 func (c MailCopy) encode() []byte {
-	b := wire.AppendBool(wire.AppendBool([]byte{mailCopyVersion, byte(c.State)}, c.Remove), c.Repeat)
+	version := byte(mailCopyVersion)
+	if c.Collections {
+		version = mailCopyWithCollections
+	}
+	b := wire.AppendBool(wire.AppendBool([]byte{version, byte(c.State)}, c.Remove), c.Repeat)
 	for _, text := range []string{c.Folder, c.By.Name, c.Role, c.By.Via, c.Problem} {
 		b = wire.AppendBytes(b, textclean.Truncate(text, maxCopyText))
 	}
@@ -91,7 +99,9 @@ func decodeMailCopy(from, to covey.AccountID, value []byte) MailCopy {
 	c.FromEpoch, c.ToEpoch, c.By.Account, c.By.Stamp = []byte(r.String()), []byte(r.String()), covey.AccountID(r.Uint()), r.String()
 	c.restored, c.Requested, c.Updated = r.Int(), time.Unix(0, r.Int()).UTC(), time.Unix(0, r.Int()).UTC()
 	c.Messages, c.Done, c.Bytes = r.Int(), r.Int(), r.Int()
-	if r.End() != nil || version != mailCopyVersion || c.State > CopyFailed {
+	c.Collections = version == mailCopyWithCollections
+	known := version == mailCopyVersion || c.Collections
+	if r.End() != nil || !known || c.State > CopyFailed {
 		return MailCopy{From: from, To: to, State: CopyFailed, Problem: "the stored request is unreadable"}
 	}
 	return c

@@ -65,6 +65,13 @@ func (o Objects) Retained(ctx context.Context, after uint64, limit int) ([]stora
 	return slices.DeleteFunc(p.Items, func(e storage.Retained) bool { return !e.IsObject() }), err
 }
 
+// RetainedWithMail is like Client.Retained, but includes the deleted objects.
+func (o Objects) RetainedWithMail(ctx context.Context, after uint64) ([]storage.Retained, error) {
+	q := storage.RetainedQuery{Account: o.Account.ID, After: after, Limit: storage.MaxRetainedIDs, Kind: storage.RetainedAll}
+	p, _, err := query[page[storage.Retained]](ctx, o.Client, o.Account.Shard, opRetained, q)
+	return p.Items, err
+}
+
 // Write completes and proposes a command of which Edits and Purge are set. If charge is set, the quota
 // applies. After a change of leader, the command may conflict with its own first attempt.
 func (o Objects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader, charge bool) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -102,6 +103,7 @@ func (l *loader) begin(ctx context.Context, old transfer.Account) error {
 		}
 		return nil
 	}
+	saved.Folders = append(saved.Folders, saved.Collections...) // they are loaded alike
 	a := &account{transfer.Account{ID: old.ID, Shard: shard}, saved, make([]storage.Mailbox, len(saved.Folders))}
 	validities := newValidities(saved.Folders, l.now)
 	for i, f := range saved.Folders {
@@ -111,7 +113,7 @@ func (l *loader) begin(ctx context.Context, old transfer.Account) error {
 		cmd := storage.ImportMailbox{Account: a.ID, Name: f.Name, Use: f.Use, UIDValidity: validities[i], Time: l.now}
 		err := l.pipe.add(ctx, shard, step{cmd: cmd, done: func(r *storage.Result) {
 			if a.boxes[i] = r.Mailbox; r.Err != nil {
-				l.problem(a.ID, folderSubject(f), int64(f.Messages), r.Err)
+				l.folderProblem(a.ID, f.Mailbox, int64(f.Messages), r.Err)
 			}
 		}})
 		if err != nil {
@@ -124,7 +126,20 @@ func (l *loader) begin(ctx context.Context, old transfer.Account) error {
 	return nil
 }
 
-func folderSubject(f backup.Folder) string { return "folder " + f.Name }
+func folderSubject(box storage.Mailbox) string {
+	if box.Use == storage.Collection {
+		return collection.Label(box.Name)
+	}
+	return "folder " + box.Name
+}
+
+// folderProblem records that a part of a folder or collection was not restored.
+func (l *loader) folderProblem(id covey.AccountID, box storage.Mailbox, messages int64, err error) {
+	if box.Use == storage.Collection {
+		messages = 0
+	}
+	l.problem(id, folderSubject(box), messages, err)
+}
 
 // fillGroup waits for the group's folders, and queues everything else that its accounts have.
 func (l *loader) fillGroup(ctx context.Context) error {
@@ -196,14 +211,14 @@ func isDefaultFolder(name string) bool {
 }
 
 func (l *loader) loadFolder(ctx context.Context, a *account, f backup.Folder, box storage.Mailbox) error {
-	what, next := folderSubject(f), box.UIDNext
+	next := box.UIDNext
 	err := l.src.Messages(ctx, f, func(m *backup.Message, err error) error {
 		var s step
 		if err == nil {
 			s, err = l.importStep(ctx, a, box, m, next)
 		}
 		if isDamage(err) {
-			l.problem(a.ID, what, 1, err)
+			l.folderProblem(a.ID, box, 1, err)
 			return nil
 		} else if err != nil {
 			return err
@@ -214,8 +229,8 @@ func (l *loader) loadFolder(ctx context.Context, a *account, f backup.Folder, bo
 	if err != nil || f.UIDNext <= next {
 		return err
 	}
-	raise := storage.ImportMailbox{Account: a.ID, Name: f.Name, UIDValidity: box.UIDValidity, UIDNext: f.UIDNext, Time: l.now}
-	return l.apply(ctx, a, what, step{cmd: raise})
+	raise := storage.ImportMailbox{Account: a.ID, Name: f.Name, Use: box.Use, UIDValidity: box.UIDValidity, UIDNext: f.UIDNext, Time: l.now}
+	return l.apply(ctx, a, folderSubject(box), step{cmd: raise})
 }
 
 // importStep reads a message and returns its command. The folder's UIDNEXT will be next by the time
@@ -242,11 +257,11 @@ func (l *loader) importStep(ctx context.Context, a *account, box storage.Mailbox
 		cmd.Heading, cmd.Summary, cmd.Body = up.Heading, up.Summary, up.Body
 		l.bodies.expect(key, m.Body.Size)
 	}
-	id, name := a.ID, box.Name
+	id := a.ID
 	return step{cmd, cmd.Body.Size + int64(len(cmd.Summary)+len(cmd.Prefix)), func(r *storage.Result) {
 		if l.bodies.settle(key, r.Body); r.Err != nil {
-			l.problem(id, "folder "+name, 1, r.Err)
-		} else {
+			l.folderProblem(id, box, 1, r.Err)
+		} else if box.Use != storage.Collection {
 			l.restored(1, size)
 		}
 	}}, nil

@@ -21,7 +21,7 @@ type MergeOptions struct {
 	To   transfer.Account // zero in a dry run for an account that does not exist yet
 
 	// SameOwner is set if To is the account that was backed up. Only then are POP3 UIDLs kept, and
-	// settings, filters, Sieve scripts, contacts and outbound mail restored.
+	// settings, filters, Sieve scripts, calendars, contacts and outbound mail restored.
 	SameOwner bool
 
 	// Directory dumps the cluster's directory. It is used if outbound mail refers to other accounts. If it
@@ -53,6 +53,7 @@ type FolderReport struct {
 type MergeReport struct {
 	Counts
 	Folders []FolderReport `json:"folders"`
+	Objects ObjectReport   `json:"objects,omitzero"`
 
 	Records      int    `json:"records"` // settings, filters, Sieve scripts and contacts that were restored
 	RecordsError string `json:"recordsError,omitempty"`
@@ -67,7 +68,8 @@ type MergeReport struct {
 
 // Complete reports whether everything that was missing has been restored.
 func (r *MergeReport) Complete() bool {
-	return r.RecordsError == "" && r.QueueError == "" && !slices.ContainsFunc(r.Folders, func(f FolderReport) bool { return f.Error != "" })
+	folderFailed := slices.ContainsFunc(r.Folders, func(f FolderReport) bool { return f.Error != "" })
+	return r.RecordsError == "" && r.QueueError == "" && r.Objects.Error == "" && !folderFailed
 }
 
 // A merge is one call of Selection.Merge.
@@ -100,6 +102,9 @@ func (m *merge) run(ctx context.Context) (err error) {
 		return err
 	}
 	if err := m.mergeQueues(ctx); err != nil {
+		return err
+	}
+	if err := m.mergeObjects(ctx); err != nil {
 		return err
 	}
 	if m.SameOwner && m.filter == (Filter{}) {

@@ -55,10 +55,13 @@ func (c *clusterRejoinCmd) Run(ctx context.Context, io stdio) error {
 
 // printRejoinAdvice says what follows a finished merge. It returns an error if mail may be missing.
 func printRejoinAdvice(io stdio, r admin.RejoinReport, start string) error {
-	hasMail := func(u admin.UnownedAccount) bool { return !u.Purged && u.Messages+len(u.Files) > 0 }
+	hasMail := func(u admin.UnownedAccount) bool { return !u.Purged && u.Messages+u.Objects+len(u.Files) > 0 }
+	needsReview := slices.ContainsFunc(r.SavedObjects, func(s admin.SavedObjects) bool { return s.Reason != admin.ObjectsDeleted })
 	switch {
 	case len(r.Problems) > 0, slices.ContainsFunc(r.Unowned, hasMail):
 		fmt.Fprintf(io.out, "Keep the old data in %s: it may hold the only copy of some mail.\n", r.OldData)
+	case needsReview:
+		fmt.Fprintf(io.out, "Keep the old data in %s until you have reviewed the saved events and contacts.\n", r.OldData)
 	case r.OldData != "":
 		fmt.Fprintf(io.out, "The old data is in %s. Delete it when you no longer need it.\n", r.OldData)
 	}
@@ -79,6 +82,8 @@ func printRejoinAdvice(io stdio, r admin.RejoinReport, start string) error {
 		return errors.New("some mail may be missing from the cluster: review the files above, and add those that are wanted with a mail client")
 	case len(r.Problems) > 0:
 		return errors.New("some mail was not merged: fix the problems above, and run the command again while this node is stopped")
+	case needsReview:
+		return errors.New("some events or contacts were not merged: give the files above to their owners")
 	}
 	return nil
 }
@@ -90,6 +95,9 @@ func printRejoinReport(io stdio, r admin.RejoinReport) {
 		fmt.Fprintf(io.out, "Mail that the cluster did not have at the takeover (%s):\n", r.Takeover.Local().Format(time.DateTime))
 	}
 	fmt.Fprintf(io.out, "  %s merged, %d already there or deleted since\n", plural(r.Merged, "message"), r.Present)
+	if r.Objects > 0 {
+		fmt.Fprintf(io.out, "  %s added or updated\n", objectsText(r.Objects))
+	}
 	if n := r.Outbound - r.AlreadyHeld; n > 0 {
 		fmt.Fprintf(io.out, "  %s queued on hold; on the main node, review covey queue list, then run: covey queue release --all\n", plural(n, "outbound message"))
 	}
@@ -110,6 +118,12 @@ func printRejoinReport(io stdio, r admin.RejoinReport) {
 	printUnmerged(io, r)
 }
 
+var unmergedReasons = map[admin.UnmergedReason]string{
+	admin.ObjectsConflicting: "changed or deleted in the cluster too",
+	admin.ObjectsUncertain:   "either new, or changed or purged in the cluster",
+	admin.ObjectsDeleted:     "stored and deleted on this node",
+}
+
 func printUnmerged(io stdio, r admin.RejoinReport) {
 	for _, u := range r.Unowned {
 		reason := "was created only on this node"
@@ -122,6 +136,9 @@ func printUnmerged(io stdio, r admin.RejoinReport) {
 		if u.Messages > 0 {
 			fmt.Fprintf(io.out, "  It has %s. To get its mail: covey export --data %s id:%d DIR\n", plural(u.Messages, "new message"), shellQuote(r.OldData), u.ID)
 		}
+		if u.Objects > 0 {
+			fmt.Fprintf(io.out, "  It has %s. To get them: covey export --data %s id:%d DIR\n", objectsText(int64(u.Objects)), shellQuote(r.OldData), u.ID)
+		}
 		for _, file := range u.Files {
 			fmt.Fprintln(io.out, "  Queued message:", file)
 		}
@@ -129,13 +146,16 @@ func printUnmerged(io stdio, r admin.RejoinReport) {
 	for _, d := range r.Deleted {
 		fmt.Fprintf(io.out, "\nNot merged: %s that %s stored and deleted on this node, which covey undelete cannot bring back. Saved in %s\n", plural(d.Messages, "message"), oneLine(d.Address), d.Dir)
 	}
+	for _, s := range r.SavedObjects {
+		fmt.Fprintf(io.out, "\nNot merged: %s of %s, %s. Saved in %s\n", objectsText(s.Objects), oneLine(s.Address), unmergedReasons[s.Reason], s.Dir)
+	}
 	for _, p := range r.Problems {
 		fmt.Fprintln(io.out, "\nNot merged:", oneLine(p))
 	}
 	for _, u := range r.Uncertain {
 		fmt.Fprintf(io.out, "  Uncertain: %s of %s, saved in %s\n", plural(u.Messages, "message"), cmp.Or(oneLine(u.Address), "the outbound queue"), u.Dir)
 	}
-	fmt.Fprintln(io.out, "\nOnly mail is merged. Repeat any changes to accounts, passwords, aliases, filters, contacts or settings that were made only on this node.")
+	fmt.Fprintln(io.out, "\nOnly mail, calendars and contacts are merged. Repeat any changes to accounts, passwords, aliases, filters or settings that were made only on this node.")
 	for _, c := range r.Changes {
 		fmt.Fprintf(io.out, "  Changed for %s: %s\n", cmp.Or(oneLine(c.Address), "the cluster"), c.Subject)
 	}

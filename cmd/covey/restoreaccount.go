@@ -219,6 +219,9 @@ func (c *restoreCmd) printAccount(io stdio, r accountRestore) error {
 	if r.RecordsError != "" {
 		io.warn("%s: settings, filters or contacts: %s", r.Account, oneLine(r.RecordsError))
 	}
+	if r.Objects.Error != "" {
+		io.warn("%s: calendars or address books: %s", r.Account, oneLine(r.Objects.Error))
+	}
 	if r.QueueError != "" {
 		io.warn("%s: queued mail: %s", r.Account, oneLine(r.QueueError))
 	}
@@ -230,6 +233,7 @@ func (c *restoreCmd) printAccount(io stdio, r accountRestore) error {
 			return err
 		}
 	}
+	notes = append(notes, r.objectNotes()...)
 	if r.Records > 0 {
 		notes = append(notes, fmt.Sprintf("%s %s of settings, filters and contacts", r.verb(), plural(r.Records, "record")))
 	}
@@ -244,4 +248,19 @@ func (c *restoreCmd) printAccount(io stdio, r accountRestore) error {
 		r.verb(), plural(r.Restored, "message"), formatSize(r.Bytes), r.restoredRun, r.Into, r.Present))
 	_, err := fmt.Fprintln(io.out, strings.Join(notes, "\n"))
 	return err
+}
+
+// objectNotes describes what happened to calendars and address books.
+func (r accountRestore) objectNotes() (notes []string) {
+	o := r.Objects
+	if o.Omitted {
+		notes = append(notes, "calendars and address books are not copied into another account")
+	}
+	if restored := o.Restored + o.Collections; restored+o.Present > 0 {
+		notes = append(notes, fmt.Sprintf("%s %s; %d already there", r.verb(), objectsText(restored), o.Present))
+	}
+	if o.Different > 0 {
+		notes = append(notes, fmt.Sprintf("kept the current version of %s that changed since the backup", objectsText(o.Different)))
+	}
+	return notes
 }

@@ -124,10 +124,13 @@ func (c *undeleteCmd) print(io stdio, r admin.Undeleted) error {
 		fmt.Fprintf(io.out, "%s %s from %s (id:%d) to %s\n", copied, deletedText(r.DeletedTotal), r.Account.Address, r.Account.ID, r.Into.Address)
 	case len(rows) > 0 && c.ToInbox:
 		fmt.Fprintf(io.out, "%s %s to the Inbox of %s\n", recovered, deletedText(r.DeletedTotal), r.Account.Address)
-	case len(rows) > 0:
+	case len(rows) > 0 || r.Objects > 0:
 		fmt.Fprintf(io.out, "%s %s for %s\n", recovered, deletedText(r.DeletedTotal), r.Account.Address)
 	case !r.Revived && r.Failed == 0:
 		fmt.Fprintf(io.out, "nothing to recover for %s\n", r.Account.Address)
+	}
+	if r.SkippedObjects > 0 {
+		fmt.Fprintf(io.out, "skipped %s that the account already has\n", objectsText(r.SkippedObjects))
 	}
 	if r.Skipped > 0 {
 		fmt.Fprintf(io.out, "skipped %s that the account already has\n", plural(r.Skipped, "message"))
@@ -141,8 +144,13 @@ func deletedText(t admin.DeletedTotal) string {
 	if t.Folders > 0 {
 		text += " and " + plural(t.Folders, "folder")
 	}
+	if t.Objects > 0 {
+		text += " and " + objectsText(t.Objects)
+	}
 	return text
 }
+
+func objectsText(n int64) string { return plural(n, "calendar or contact item") }
 
 func deletedTime(t time.Time) string {
 	if t.IsZero() {
@@ -152,8 +160,8 @@ func deletedTime(t time.Time) string {
 }
 
 type deletedCmd struct {
-	List  deletedListCmd  `cmd:"" help:"List the deleted messages and folders of an account, or the accounts that have any."`
-	Purge deletedPurgeCmd `cmd:"" help:"Permanently delete an account's deleted messages and folders now. To remove their bytes from the disks too, run covey compact --erase afterwards."`
+	List  deletedListCmd  `cmd:"" help:"List the deleted messages, folders, events and contacts of an account, or the accounts that have any."`
+	Purge deletedPurgeCmd `cmd:"" help:"Permanently delete an account's deleted messages, folders, events and contacts now. To remove their bytes from the disks too, run covey compact --erase afterwards."`
 }
 
 type deletedListCmd struct {
@@ -177,8 +185,8 @@ func (c *deletedListCmd) Run(ctx context.Context, io stdio) error {
 		}
 		return list, err
 	}
-	return printPages(io, c.dataFlags, "address id messages folders size removed", next, func(a admin.DeletedAccount) []string {
-		return []string{a.Address, fmt.Sprintf("id:%d", a.ID), fmt.Sprint(a.Messages), fmt.Sprint(a.Folders), formatSize(a.Bytes), deletedTime(a.Removed)}
+	return printPages(io, c.dataFlags, "address id messages folders size removed other_items", next, func(a admin.DeletedAccount) []string {
+		return []string{a.Address, fmt.Sprintf("id:%d", a.ID), fmt.Sprint(a.Messages), fmt.Sprint(a.Folders), formatSize(a.Bytes), deletedTime(a.Removed), fmt.Sprint(a.Objects)}
 	})
 }
 
@@ -206,7 +214,7 @@ type deletedPurgeCmd struct {
 
 func (c *deletedPurgeCmd) Run(ctx context.Context, io stdio) error {
 	if !c.Yes && io.interactive() {
-		if err := io.confirm(ctx, "The purged messages and folders of "+c.Address+" can no longer be recovered with `covey undelete`."); err != nil {
+		if err := io.confirm(ctx, "The purged messages, folders, events and contacts of "+c.Address+" can no longer be recovered with `covey undelete`."); err != nil {
 			return err
 		}
 	}

@@ -24,16 +24,18 @@ type userLeaveCmd struct {
 	NoForward    bool     `help:"Stop forwarding." xor:"forward"`
 	Reply        *string  `help:"Answer new mail with this text while the account is disabled. An empty text turns the reply off." placeholder:"TEXT"`
 
-	CopyTo string `help:"Copy all mail to this account, into a folder that is named after the address. Repeating the copy adds only what is missing." placeholder:"ADDRESS" xor:"copy"`
-	Remove bool   `help:"With --copy-to: disable the account, and remove it once the copy is verified."`
-	Cancel bool   `help:"Stop the copy, or dismiss its result. The mail that has been copied stays." xor:"copy"`
-	NoWait bool   `help:"Do not wait for the copy, which runs in the cluster."`
-	Yes    bool   `help:"Do not ask for confirmation. Implied if standard input is not a terminal."`
+	CopyTo        string `help:"Copy all mail to this account, into a folder that is named after the address. Repeating the copy adds only what is missing." placeholder:"ADDRESS" xor:"copy"`
+	WithCalendars bool   `help:"With --copy-to: also copy the calendars and address books. They stay separate from those of the colleague."`
+	Remove        bool   `help:"With --copy-to: disable the account, and remove it once the copy is verified."`
+	Cancel        bool   `help:"Stop the copy, or dismiss its result. The mail that has been copied stays." xor:"copy"`
+	NoWait        bool   `help:"Do not wait for the copy, which runs in the cluster."`
+	Yes           bool   `help:"Do not ask for confirmation. Implied if standard input is not a terminal."`
 }
 
 // Run makes the requested changes, or shows the account if there are none.
 func (c *userLeaveCmd) Run(ctx context.Context, io stdio) error {
 	req := admin.LeaveRequest{Disable: c.Disable, RemoveTokens: c.RemoveTokens, Reply: c.Reply, CopyTo: c.CopyTo, Remove: c.Remove, Cancel: c.Cancel}
+	req.WithCalendars = c.WithCalendars
 	if len(c.Forward) > 0 || c.NoForward {
 		req.Forward = new(append([]string{}, c.Forward...))
 	}
@@ -105,6 +107,9 @@ func (c *userLeaveCmd) wait(ctx context.Context, io stdio, job admin.MailCopy) (
 
 func describeMailCopy(c admin.MailCopy) string {
 	copied := fmt.Sprintf("copied and verified %s (%s) in the folder %s of %s", plural(c.Messages, "message"), formatSize(c.Bytes), c.Folder, c.To)
+	if c.WithCalendars {
+		copied += ", and the calendars and address books"
+	}
 	switch c.State {
 	case admin.CopyVerified:
 		return copied

@@ -124,10 +124,16 @@ type restoreResult struct {
 	Failed   int64 `json:"failed"`
 	Outbound int   `json:"outbound" doc:"Outbound messages that were queued again. They are held, because they may have been sent since the backup."`
 	Complete bool  `json:"complete"`
+
+	Objects          int64 `json:"objects,omitempty" doc:"Restored calendars, address books, events, tasks and contacts."`
+	DifferentObjects int64 `json:"different_objects,omitempty" doc:"Those that have changed since the backup, and were left as they are."`
 }
 
 func (s *Server) restoreMail(ctx context.Context, in *restoreInput) (*response[restoreResult], error) {
 	b := in.Body
 	r, err := call(ctx, s, ops.BackupRestore, admin.BackupRestoreRequest{Address: b.Address, Run: in.ID, Folder: b.Folder, DryRun: b.DryRun})
-	return respond(restoreResult{Messages: r.Restored, Bytes: r.Bytes, Skipped: r.Present, Failed: r.Failed, Outbound: r.Outbound, Complete: r.Complete}, err)
+	return respond(restoreResult{
+		Messages: r.Restored, Bytes: r.Bytes, Skipped: r.Present, Failed: r.Failed, Outbound: r.Outbound, Complete: r.Complete,
+		Objects: r.Objects, DifferentObjects: r.DifferentObjects,
+	}, err)
 }

@@ -16,7 +16,7 @@ func (s *Server) addLeaving() {
 
 type leaving struct {
 	Disabled   bool             `json:"disabled"`
-	Settings   []accountSetting `json:"settings" doc:"Includes the role, lists, shares, tokens and scheduled mail."`
+	Settings   []accountSetting `json:"settings" doc:"Includes the role, lists, shares, tokens, scheduled mail, calendars and address books."`
 	Reply      string           `json:"reply,omitempty"`
 	Copy       mailCopy         `json:"copy,omitzero"`
 	Incomplete bool             `json:"incomplete" doc:"The account's shard did not respond."`
@@ -33,12 +33,14 @@ type mailCopy struct {
 	Bytes     int64     `json:"bytes"`
 	Done      int64     `json:"done" doc:"The messages that have been compared or copied, depending on the state."`
 	UpdatedAt time.Time `json:"updated_at"`
+
+	WithCalendars bool `json:"with_calendars,omitempty"`
 }
 
 func mailCopyOf(c admin.MailCopy) mailCopy {
 	return mailCopy{
 		AccountID: uint64(c.Account), To: c.To, Folder: c.Folder, Remove: c.Remove, State: string(c.State), Problem: c.Problem,
-		Messages: c.Messages, Bytes: c.Bytes, Done: c.Done, UpdatedAt: c.Updated,
+		Messages: c.Messages, Bytes: c.Bytes, Done: c.Done, UpdatedAt: c.Updated, WithCalendars: c.WithCalendars,
 	}
 }
 
@@ -56,6 +58,8 @@ type leaveOptions struct {
 	CopyTo       string    `json:"copy_to,omitempty" doc:"Copy all mail to this account in the background."`
 	Remove       bool      `json:"remove,omitempty" doc:"With copy_to: disable the account, and remove it once the copy is verified."`
 	Cancel       bool      `json:"cancel,omitempty" doc:"Stop the copy, or dismiss its result."`
+
+	WithCalendars bool `json:"with_calendars,omitempty" doc:"With copy_to: also copy the calendars and address books."`
 }
 
 type leaveInput struct {
@@ -71,6 +75,7 @@ func (s *Server) leave(ctx context.Context, in *leaveInput) (*response[leaveResu
 	b := in.Body
 	c, err := call(ctx, s, ops.UserLeave, admin.LeaveRequest{
 		Address: in.Address, Disable: b.Disable, RemoveTokens: b.RemoveTokens, Forward: b.Forward, Reply: b.Reply, CopyTo: b.CopyTo, Remove: b.Remove, Cancel: b.Cancel,
+		WithCalendars: b.WithCalendars,
 	})
 	return respond(leaveResult{mailCopyOf(c)}, err)
 }

@@ -50,8 +50,8 @@ func (s *Server) listRemoved(ctx context.Context, in *listRemovedInput) (*respon
 }
 
 type deletedItem struct {
-	Kind       string    `json:"kind" enum:"message,folder"`
-	Folder     string    `json:"folder" doc:"Where it would be recovered to."`
+	Kind       string    `json:"kind" enum:"message,folder,calendar,event,task,journal entry,address book,contact,contact group"`
+	Folder     string    `json:"folder" doc:"Where it would be recovered to. Empty unless it is mail."`
 	DeletedAt  time.Time `json:"deleted_at"`
 	ReceivedAt time.Time `json:"received_at,omitzero"`
 	Bytes      int64     `json:"bytes"`
@@ -112,6 +112,7 @@ type undeleteResult struct {
 	Messages         int64  `json:"messages"`
 	Folders          int64  `json:"folders"`
 	Bytes            int64  `json:"bytes"`
+	Objects          int64  `json:"objects,omitempty" doc:"Calendars, address books, events, tasks and contacts. None with folder, into or to_inbox."`
 	Skipped          int64  `json:"skipped" doc:"Messages that were already there."`
 	Failed           int64  `json:"failed"`
 	OverQuota        bool   `json:"over_quota" doc:"The account is now over its quota."`
@@ -124,6 +125,6 @@ func (s *Server) undelete(ctx context.Context, in *undeleteInput) (*response[und
 	})
 	return respond(undeleteResult{
 		Address: u.Account.Address, Into: valueOf(u.Into).Address, AccountRecovered: u.Revived, DryRun: u.DryRun,
-		Messages: u.Messages, Folders: u.Folders, Bytes: u.Bytes, Skipped: u.Skipped, Failed: u.Failed, OverQuota: u.OverQuota,
+		Messages: u.Messages, Folders: u.Folders, Objects: u.Objects, Bytes: u.Bytes, Skipped: u.Skipped, Failed: u.Failed, OverQuota: u.OverQuota,
 	}, err)
 }

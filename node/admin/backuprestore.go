@@ -38,4 +38,7 @@ type BackupRestored struct {
 	Failed   int64 `json:"failed"`
 	Outbound int   `json:"outbound,omitempty"` // outbound messages that were queued again, on hold
 	Complete bool  `json:"complete"`           // everything that was missing has been restored
+
+	Objects          int64 `json:"objects,omitempty"`           // calendars, address books and their items
+	DifferentObjects int64 `json:"different_objects,omitempty"` // changed since the backup, and left as they are
 }

@@ -18,9 +18,11 @@ const CodeCopyFailed Code = "mail_copy_failed"
 
 // The kinds of setting that only Leaving has.
 const (
-	SettingList      SettingKind = "list"
-	SettingRole      SettingKind = "role"
-	SettingScheduled SettingKind = "scheduled message"
+	SettingList        SettingKind = "list"
+	SettingRole        SettingKind = "role"
+	SettingScheduled   SettingKind = "scheduled message"
+	SettingCalendar    SettingKind = "calendar"
+	SettingAddressBook SettingKind = "address book"
 )
 
 // Leaving shows what a person has, and what has been arranged for their departure.
@@ -45,6 +47,8 @@ type LeaveRequest struct {
 	CopyTo string `json:"copy_to,omitempty"` // starts a MailCopy to this account
 	Remove bool   `json:"remove,omitempty"`  // once that copy is verified; implies Disable
 	Cancel bool   `json:"cancel,omitempty"`  // stops a copy or dismisses its result; copied mail stays
+
+	WithCalendars bool `json:"with_calendars,omitempty"` // the copy includes calendars and address books
 }
 
 // A MailCopy is the progress or the result of copying an account's mail to a colleague.
@@ -54,6 +58,8 @@ type MailCopy struct {
 	To      string          `json:"to"`
 	Folder  string          `json:"folder"` // in the colleague's mailbox
 	Remove  bool            `json:"remove"`
+
+	WithCalendars bool `json:"with_calendars,omitempty"` // and address books
 
 	State    CopyState `json:"state"`
 	Problem  string    `json:"problem,omitempty"` // why it is waiting or has failed

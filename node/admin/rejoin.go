@@ -34,7 +34,28 @@ type RejoinReport struct {
 	Uncertain []SavedMail      `json:"uncertain,omitempty"` // either new, or purged or sent by the cluster; also noted in Problems
 	Deleted   []SavedMail      `json:"deleted,omitempty"`   // stored and deleted on the old node, which could still undelete it
 	Changes   []UnmergedChange `json:"changes,omitempty"`   // the first 1,000 of those that can be detected
+
+	Objects      int64          `json:"objects,omitempty"` // calendars, address books and their items that were added or updated
+	SavedObjects []SavedObjects `json:"saved_objects,omitempty"`
 }
+
+// SavedObjects are events and contacts that were written to files instead of being merged.
+type SavedObjects struct {
+	Address string         `json:"address"`
+	Reason  UnmergedReason `json:"reason"`
+	Objects int64          `json:"objects"`
+	Dir     string         `json:"dir"`
+}
+
+// An UnmergedReason says why objects were not merged.
+type UnmergedReason string
+
+// The reasons.
+const (
+	ObjectsConflicting UnmergedReason = "conflicting" // the cluster has changed or deleted them too
+	ObjectsUncertain   UnmergedReason = "uncertain"   // either new, or changed or purged by the cluster
+	ObjectsDeleted     UnmergedReason = "deleted"     // stored and deleted on the old node
+)
 
 // SavedMail is mail that was written to files instead of being merged.
 type SavedMail struct {
@@ -59,8 +80,9 @@ type RemovedOwner struct {
 type UnownedAccount struct {
 	ID       covey.AccountID `json:"id"` // on the old node; the cluster may have given it to someone else
 	Address  string          `json:"address"`
-	Purged   bool            `json:"purged"`           // by the cluster; otherwise it was created only on the old node
-	Reused   bool            `json:"reused,omitempty"` // the cluster has an account with this ID, which may be someone else's
-	Messages int             `json:"messages"`         // new messages in its folders
-	Files    []string        `json:"files,omitempty"`  // queued messages, which covey export cannot read
+	Purged   bool            `json:"purged"`            // by the cluster; otherwise it was created only on the old node
+	Reused   bool            `json:"reused,omitempty"`  // the cluster has an account with this ID, which may be someone else's
+	Messages int             `json:"messages"`          // new messages in its folders
+	Objects  int             `json:"objects,omitempty"` // new or edited calendars, address books and their items
+	Files    []string        `json:"files,omitempty"`   // queued messages, which covey export cannot read
 }

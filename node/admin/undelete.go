@@ -27,13 +27,15 @@ type DeletedTotal struct {
 	Messages int64 `json:"messages"`
 	Folders  int64 `json:"folders"`
 	Bytes    int64 `json:"bytes"`
+
+	Objects int64 `json:"objects,omitempty"` // calendars, address books and their items; not included in Bytes
 }
 
 // A DeletedItem is a deleted message or folder.
 type DeletedItem struct {
 	ID uint64 `json:"-"` // a value for DeletedRequest.After; not sent over the socket
 
-	Kind     string    `json:"kind"` // "message" or "folder"
+	Kind     string    `json:"kind"` // "message", "folder", or a kind without a Folder, such as "event" or "address book"
 	Deleted  time.Time `json:"deleted"`
 	Folder   string    `json:"folder"` // where it would be recovered to
 	Received time.Time `json:"received,omitzero"`
@@ -80,6 +82,8 @@ type Undeleted struct {
 	Failed   int64             `json:"failed"`          // messages and folders that could not be recovered
 	Error    string            `json:"error,omitempty"` // why the first of them failed
 	ByFolder []UndeletedFolder `json:"by_folder"`
+
+	SkippedObjects int64 `json:"skipped_objects,omitempty"` // events and contacts whose UID is in use again
 
 	OverQuota bool      `json:"over_quota"`                // the account that has the mail now is over its quota
 	Previous  []Account `json:"previous_owners,omitempty"` // of the same address; their mail was left alone

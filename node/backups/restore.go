@@ -96,6 +96,8 @@ func (s *Service) Restore(ctx context.Context, to admin.Account, r admin.BackupR
 			Directory: s.cfg.Dump,
 		})
 		res = admin.BackupRestored{Restored: report.Restored, Bytes: report.Bytes, Present: report.Present, Failed: report.Failed, Outbound: report.Outbound, Complete: report.Complete()}
+		res.Objects = report.Objects.Restored + report.Objects.Collections
+		res.DifferentObjects = report.Objects.Different
 		return err
 	})
 	return res, err

@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/internal/service/copier"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -93,6 +94,9 @@ func (m *Mover) evict(ctx context.Context, v move) (err error) {
 		if err != nil {
 			return err
 		}
+		if err := m.mergeObjects(ctx, v); err != nil {
+			return err
+		}
 		// Two shards must never each delete their copy in favor of the other.
 		s, err := m.cfg.Mail.MoveState(ctx, v.destination())
 		if err != nil {
@@ -148,4 +152,24 @@ func (m *Mover) merge(ctx context.Context, v move) (added int, err error) {
 		return added, covey.Errorf(covey.Corrupt, "after the merge, shard %d lacks %d of the stray copy's messages", v.to, missing)
 	}
 	return added, err
+}
+
+// mergeObjects is like merge, for calendars and address books. Where both copies have an object, the
+// destination keeps its version.
+func (m *Mover) mergeObjects(ctx context.Context, v move) error {
+	from := collection.Open(transfer.Objects{Client: m.cfg.Mail, Account: v.source()})
+	to := collection.Open(transfer.Objects{Client: m.cfg.Mail, Account: v.destination()})
+	o := collection.MergeOptions{KeepDeletions: true, Report: func(r collection.Merged) error { return r.Err }}
+	merged, err := to.Merge(ctx, from, o)
+	if err != nil || merged.Added+merged.Different == 0 {
+		return err
+	}
+	m.cfg.Logger.Warn("merged the events and contacts of a stray copy of an account",
+		"account", uint64(v.account), "added", merged.Added, "discarded_versions", merged.Different)
+	o.DryRun = true
+	missing, err := to.Merge(ctx, from, o)
+	if missing.Added > 0 {
+		return covey.Errorf(covey.Corrupt, "after the merge, shard %d lacks %d of the stray copy's events and contacts", v.to, missing.Added)
+	}
+	return err
 }

@@ -212,7 +212,7 @@ func (p *Purger) trim(ctx context.Context, id covey.ShardID, r storage.Reader, a
 	}
 	for range maxBatches {
 		excess := p.excess(ctx, r, a)
-		list, err := r.Retained(storage.RetainedQuery{Account: a, Limit: pagesize.Of(storage.MaxRetainedIDs)})
+		list, err := r.Retained(storage.RetainedQuery{Account: a, Kind: storage.RetainedAll, Limit: pagesize.Of(storage.MaxRetainedIDs)})
 		n := 0
 		for ; n < len(list) && excess > 0; n++ {
 			excess -= list[n].Message.Size

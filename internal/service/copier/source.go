@@ -20,6 +20,19 @@ func Mailboxes(ctx context.Context, mail *transfer.Client, a transfer.Account) (
 	return slices.DeleteFunc(listing.Folders, func(box storage.Mailbox) bool { return box.ID == 0 || box.NoSelect }), err
 }
 
+// Usage returns how much of its quota an account uses, for folders and collections.
+func Usage(ctx context.Context, mail *transfer.Client, a transfer.Account) (bytes int64, _ error) {
+	folders, err := Mailboxes(ctx, mail, a)
+	if err != nil {
+		return 0, err
+	}
+	collections, err := transfer.Objects{Client: mail, Account: a}.Collections(ctx)
+	for _, box := range slices.Concat(folders, collections) {
+		bytes += box.Bytes
+	}
+	return bytes, err
+}
+
 // FromMailbox lists the messages below box.UIDNext, with their UIDs as keys. If adjust is not nil, it may
 // change each message, and leaves it out by returning false.
 func FromMailbox(mail *transfer.Client, a transfer.Account, box storage.Mailbox, adjust func(*storage.Message, *Message) (bool, error)) Lister {

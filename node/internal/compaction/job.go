@@ -234,7 +234,7 @@ func (l Local) countRecoverable() (byShard map[covey.ShardID]admin.DeletedTotal,
 	byShard = make(map[covey.ShardID]admin.DeletedTotal)
 	for id, shard := range l.Shards() {
 		if total, err := shard.RetainedTotal(0); err == nil { // another replica counts a shard that has failed or left
-			byShard[id] = admin.DeletedTotal(total)
+			byShard[id] = admin.DeletedTotal{Messages: total.Messages, Folders: total.Folders, Bytes: total.Bytes}
 		}
 	}
 	const pageSize = 1000

@@ -56,6 +56,8 @@ func (s *Service) Leave(ctx context.Context, by directory.Issuer, r admin.LeaveR
 		Remove: r.Remove,
 		By:     by,
 		Role:   string(s.cfg.RoleOf(ctx)),
+
+		Collections: r.WithCalendars,
 	})
 	if err != nil {
 		return admin.MailCopy{}, err
@@ -75,6 +77,10 @@ func (s *Service) checkLeave(ctx context.Context, a directory.Account, r admin.L
 	switch {
 	case (replies || r.CopyTo != "") && !feature.Leaving.On(s.cfg.Directory.Level()):
 		return colleague, feature.Leaving.Err()
+	case r.WithCalendars && r.CopyTo == "":
+		return colleague, covey.Errorf(covey.Invalid, "calendars and address books are copied with the mail, so name a colleague")
+	case r.WithCalendars && !feature.Collections.On(s.cfg.Directory.Level()):
+		return colleague, feature.Collections.Err()
 	case r.Remove && r.CopyTo == "":
 		return colleague, covey.Errorf(covey.Invalid,
 			"the account is removed only once its mail is copied, so name a colleague; to remove it without a copy, run `covey user remove`")

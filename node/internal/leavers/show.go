@@ -12,6 +12,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
 	"github.com/covey-mail/covey/rules"
@@ -55,9 +57,11 @@ func (s *Service) Leaving(ctx context.Context, name string) (l admin.Leaving, er
 	defer cancel()
 	scheduled, scheduledErr := s.scheduledMail(ctx, a)
 	l.Settings = append(l.Settings, scheduled...)
+	collections, collectionsErr := s.collections(ctx, a)
+	l.Settings = append(l.Settings, collections...)
 	l.Problem = review.Problem
 	l.Reply, err = s.leavingReply(ctx, a)
-	if cmp.Or(scheduledErr, err) != nil {
+	if cmp.Or(scheduledErr, collectionsErr, err) != nil {
 		l.Problem = cmp.Or(l.Problem, "the account's mailbox is unavailable")
 	}
 	return l, nil
@@ -128,6 +132,29 @@ func (s *Service) scheduledMail(ctx context.Context, a directory.Account) (list 
 	return list, err
 }
 
+// collections lists the account's calendars and address books that are not empty.
+func (s *Service) collections(ctx context.Context, a directory.Account) (list []admin.AccountSetting, _ error) {
+	const maxTitle = 200
+	objects := transfer.Objects{Client: transfer.NewClient(s.cfg.Transfer), Account: transfer.Account{ID: a.ID, Shard: a.Shard}}
+	stored, err := collection.Open(objects).Stored(ctx)
+	for _, c := range stored {
+		if c.Len() == 0 {
+			continue
+		}
+		p, err := c.Properties(ctx)
+		if err != nil {
+			return list, err
+		}
+		kind := admin.SettingCalendar
+		if c.Kind == collection.AddressBook {
+			kind = admin.SettingAddressBook
+		}
+		title := textclean.Truncate(cmp.Or(p.Title, c.Name), maxTitle)
+		list = append(list, admin.AccountSetting{Kind: kind, Detail: fmt.Sprintf("%q with %s", title, textclean.Plural(c.Len(), "item"))})
+	}
+	return list, err
+}
+
 func (s *Service) leavingReply(ctx context.Context, a directory.Account) (text string, _ error) {
 	if !s.cfg.Directory.LeavingReplyApplies(a.ID) {
 		return "", nil
@@ -180,6 +207,8 @@ func (s *Service) MailCopy(ctx context.Context, name string) (admin.MailCopy, er
 		Bytes:    c.Bytes,
 		Done:     min(max(c.Done, 0), c.Messages),
 		Updated:  c.Updated,
+
+		WithCalendars: c.Collections,
 	}
 	if from, err := s.cfg.Directory.ByID(ctx, c.From); err == nil {
 		desc.Address = from.Address.String()

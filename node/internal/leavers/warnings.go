@@ -36,7 +36,9 @@ func (l LeaveLookups) Warnings(r admin.LeaveRequest) (warnings []string) {
 		}
 	}
 	if r.Remove && r.CopyTo != "" {
-		warnings = append(warnings, l.orphanedAliases(r)...)
+		leaving, _ := l.Leaving(admin.Name{Name: r.Address})
+		warnings = append(warnings, l.orphanedAliases(r, leaving)...)
+		warnings = append(warnings, uncopiedCollections(r, leaving)...)
 	}
 	return warnings
 }
@@ -57,9 +59,18 @@ func (l LeaveLookups) typos(targets []string) (warnings []string) {
 	return warnings
 }
 
+// uncopiedCollections reports the calendars and address books that the removal will delete.
+func uncopiedCollections(r admin.LeaveRequest, leaving admin.Leaving) (warnings []string) {
+	for _, s := range leaving.Settings {
+		if !r.WithCalendars && (s.Kind == admin.SettingCalendar || s.Kind == admin.SettingAddressBook) {
+			warnings = append(warnings, fmt.Sprintf("the %s %s is not part of this copy, and is deleted with the account", s.Kind, s.Detail))
+		}
+	}
+	return warnings
+}
+
 // orphanedAliases reports the aliases that will reject all mail once the account is removed.
-func (l LeaveLookups) orphanedAliases(r admin.LeaveRequest) (warnings []string) {
-	leaving, _ := l.Leaving(admin.Name{Name: r.Address})
+func (l LeaveLookups) orphanedAliases(r admin.LeaveRequest, leaving admin.Leaving) (warnings []string) {
 	leaver := leaving.Account.Address
 	for _, s := range leaving.Settings {
 		if s.Kind != admin.SettingList {

@@ -29,12 +29,18 @@ func (j *job) copyNew(ctx context.Context) error {
 	j.verifier.Progress = func() error { return j.advance(ctx, 0) }
 	for range maxRounds {
 		unverified, err := j.verifier.Mark(ctx)
-		if err != nil || !unverified {
+		if err != nil {
 			return err
+		}
+		if !unverified {
+			break
 		}
 		if err := j.copyAndVerify(ctx); err != nil {
 			return err
 		}
+	}
+	if j.Collections {
+		return j.copyCollections(ctx)
 	}
 	return nil
 }
@@ -75,24 +81,28 @@ func (j *job) copyAndVerify(ctx context.Context) error {
 	}
 }
 
+// hasQuota reports whether the colleague's quota applies. After the removal, the mail has no other place.
+func (j *job) hasQuota() bool { return j.to.Quota > 0 && j.from.Removed.IsZero() }
+
 func (j *job) checkQuota(ctx context.Context) error {
-	if j.to.Quota <= 0 || !j.from.Removed.IsZero() { // after the removal, the mail has no other place
+	if !j.hasQuota() {
 		return nil
 	}
 	needed, err := j.pass(ctx, directory.CopyComparing)
 	if err != nil {
 		return err
 	}
-	boxes, err := copier.Mailboxes(ctx, j.cfg.Mail, mailOf(j.to))
-	left := j.to.Quota
-	for _, box := range boxes {
-		left = max(left-box.Bytes, 0)
-	}
-	if err != nil || needed.bytes <= left {
+	return j.checkFits(ctx, needed.bytes)
+}
+
+func (j *job) checkFits(ctx context.Context, needed int64) error {
+	used, err := copier.Usage(ctx, j.cfg.Mail, mailOf(j.to))
+	left := max(j.to.Quota-used, 0)
+	if err != nil || needed <= left {
 		return err
 	}
 	return covey.Errorf(covey.OverQuota, "the copy needs %s, but %s has only %s left: raise the quota, and start the copy again",
-		bytesize.Format(needed.bytes), j.to.Address, bytesize.Format(left))
+		bytesize.Format(needed), j.to.Address, bytesize.Format(left))
 }
 
 type passResult struct {

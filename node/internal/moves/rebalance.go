@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/move"
 	"github.com/covey-mail/covey/node/rebalance"
+	"github.com/covey-mail/covey/storage"
 )
 
 func (s *Service) rebalancer() *rebalance.Service {
@@ -220,8 +221,12 @@ func (s *Service) serveLoads(_ context.Context, _ covey.NodeID, req []byte) (rep
 		if err != nil {
 			return nil, err
 		}
+		collections, err := storage.Collections(state, account)
+		if err != nil {
+			return nil, err
+		}
 		var load accountLoad
-		for _, box := range mailboxes {
+		for _, box := range append(mailboxes, collections...) {
 			load.bytes += box.Bytes
 			load.changes += max(int64(box.HighestModSeq)-1, 0) // a new mailbox has 1
 		}

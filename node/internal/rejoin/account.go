@@ -242,13 +242,18 @@ func (a *accountMerge) record(ctx context.Context, folder string, m *copier.Mess
 		a.report.Present++
 	case copier.Stored:
 		a.report.Merged++
-		removed := admin.RemovedOwner{ID: a.owner.ID, Address: a.owner.Address}
-		if a.owner.Removed && !slices.Contains(a.report.Removed, removed) {
-			a.report.Removed = append(a.report.Removed, removed)
-		}
+		a.noteIfRemoved(a.owner)
 	}
 	if !a.journal.done[old.key] {
 		a.journal.add(old.key)
 	}
 	return nil
+}
+
+// noteIfRemoved reports a removed account that has received something.
+func (m *merge) noteIfRemoved(o owner) {
+	removed := admin.RemovedOwner{ID: o.ID, Address: o.Address}
+	if o.Removed && !slices.Contains(m.report.Removed, removed) {
+		m.report.Removed = append(m.report.Removed, removed)
+	}
 }

@@ -22,9 +22,11 @@ const keySize = 24
 
 // The kinds of key, and their A and B.
 const (
-	inFolder   = iota + 1 // mailbox ID and UID
-	inQueue               // index of the queue entry and account ID
-	inOutbound            // message number
+	inFolder     = iota + 1 // mailbox ID and UID
+	inQueue                 // index of the queue entry and account ID
+	inOutbound              // message number
+	inCollection            // body ID and UID
+	inConflict              // the same, for an object that was saved to a file instead
 )
 
 // A journal lists the messages that have been merged, so that a later run does not bring back those

@@ -96,11 +96,17 @@ func eachInShard(ctx context.Context, mail *transfer.Client, id covey.ShardID, f
 	})
 }
 
-// eachInAccount calls fn for the existing and deleted messages of an account.
+// eachInAccount calls fn for the existing and deleted messages of an account, and for its objects.
 func eachInAccount(ctx context.Context, mail *transfer.Client, a transfer.Account, fn func(*storage.Message)) error {
 	_, err := mail.Inventory(ctx, a, func(m *storage.Message, _ *inventory.Copy) bool {
 		fn(m)
 		return false // so that no body is read
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return eachObject(ctx, transfer.Objects{Client: mail, Account: a}, func(m *storage.Message) error {
+		fn(m)
+		return nil
+	})
 }

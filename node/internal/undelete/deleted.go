@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/node/internal/peers"
@@ -40,14 +41,14 @@ func (s *Service) selectDeleted(ctx context.Context, r admin.DeletedRequest) (tr
 	return mailOf(found.Removed[0]), f, nil
 }
 
-// Deleted returns a page of an account's deleted messages and folders.
+// Deleted returns a page of an account's deleted messages, folders and objects.
 func (s *Service) Deleted(ctx context.Context, r admin.DeletedRequest) (admin.DeletedPage, error) {
 	page := admin.DeletedPage{Items: []admin.DeletedItem{}}
 	a, filter, err := s.selectDeleted(ctx, r)
 	if err != nil {
 		return page, err
 	}
-	list, err := transfer.NewClient(s.cfg.Transfer).Retained(ctx, a, r.After)
+	list, err := transfer.Objects{Client: transfer.NewClient(s.cfg.Transfer), Account: a}.RetainedWithMail(ctx, r.After)
 	for _, e := range list {
 		if page.Next = e.ID; !filter.Matches(&e) {
 			continue
@@ -55,6 +56,12 @@ func (s *Service) Deleted(ctx context.Context, r admin.DeletedRequest) (admin.De
 		item := admin.DeletedItem{ID: e.ID, Kind: "message", Deleted: e.Deleted, Folder: e.Folder, Received: e.Message.Date, Bytes: e.Message.Size}
 		if e.IsFolder() {
 			item.Kind = "folder"
+		} else if e.IsObject() {
+			d, err := collection.DecodeDeleted(&e)
+			if err != nil {
+				return page, err
+			}
+			item.Kind = d.Noun()
 		}
 		page.Items = append(page.Items, item)
 	}
@@ -88,9 +95,14 @@ func (s *Service) DeletedAccounts(ctx context.Context, r admin.DeletedAccountsRe
 				owner = &found.Removed[0]
 			}
 			// A move leaves a copy behind for a while. Listing it would send the caller's cursor to another shard.
-			if owner.Shard == shard {
-				list = append(list, admin.DeletedAccount{Account: *owner, DeletedTotal: admin.DeletedTotal(a.Total)})
+			if owner.Shard != shard {
+				continue
 			}
+			total, err := splitTotal(ctx, transfer.Objects{Client: client, Account: mailOf(*owner)}, a.Total)
+			if err != nil && !errors.Is(err, storage.ErrMoved) {
+				return nil, err
+			}
+			list = append(list, admin.DeletedAccount{Account: *owner, DeletedTotal: total})
 		}
 	}
 	return list, nil
@@ -114,7 +126,11 @@ func (s *Service) PurgeDeleted(ctx context.Context, r admin.DeletedRequest) (adm
 		_, err := applyOne(ctx, client, a.Shard, storage.Purge{IDs: storage.RetainedIDs(list)})
 		return err
 	})
-	return admin.DeletedTotal(total), err
+	purged := describeTotal(total)
+	if err == nil && filter.Folder == "" {
+		purged.Objects, err = purgeObjects(ctx, transfer.Objects{Client: client, Account: a}, filter)
+	}
+	return purged, err
 }
 
 // applyOne applies an idempotent command. If the shard rejects it, applyOne returns both the result
@@ -138,5 +154,6 @@ func (s *Service) Total(ctx context.Context, a transfer.Account) *admin.DeletedT
 	if err != nil || total == (storage.RetainedTotal{}) {
 		return nil
 	}
-	return (*admin.DeletedTotal)(&total)
+	split, _ := splitTotal(ctx, transfer.Objects{Client: client, Account: a}, total) // after a timeout, the sum is still right
+	return &split
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/service/copier"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -161,7 +162,11 @@ func (u *undeletion) fail(folder string, err error) {
 func (u *undeletion) recoverAll(ctx context.Context) error {
 	a := mailOf(u.report.Account)
 	run := func(ctx context.Context) error {
-		return u.client.EachRetained(ctx, a, u.filter, func(list []storage.Retained) error { return u.recover(ctx, list) })
+		err := u.client.EachRetained(ctx, a, u.filter, func(list []storage.Retained) error { return u.recover(ctx, list) })
+		if err != nil {
+			return err
+		}
+		return u.recoverObjects(ctx)
 	}
 	if u.report.DryRun {
 		return run(ctx)
@@ -211,13 +216,9 @@ func (u *undeletion) overQuota(ctx context.Context, a admin.Account) (bool, erro
 	if a.Quota <= 0 {
 		return false, nil
 	}
-	listing, err := u.client.Folders(ctx, mailOf(a))
-	var used int64
+	used, err := copier.Usage(ctx, u.client, mailOf(a))
 	if u.report.DryRun {
-		used = u.report.Bytes
-	}
-	for _, f := range listing.Folders {
-		used += f.Bytes
+		used += u.report.Bytes
 	}
 	return used > a.Quota, err
 }

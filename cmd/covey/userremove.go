@@ -171,7 +171,7 @@ func (c *userRemoveCmd) confirm(ctx context.Context, io stdio, aliases []admin.A
 	if keep := current.KeepDeleted; !c.Purge && keep != nil && *keep > 0 {
 		text = fmt.Sprintf("This will remove the account now. Unless you recover it within %s, Covey will then permanently delete %s and its mail%s.", settings.FormatRetention(*keep), u.Address, mail)
 	}
-	text += " Its calendars and contacts are deleted with the mail."
+	text = "Calendars and contacts are deleted with the account. " + text
 	if err := io.confirm(ctx, text); err != nil || c.WithAliases || len(aliases) == 0 {
 		return err
 	}

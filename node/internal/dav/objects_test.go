@@ -1,7 +1,9 @@
 package dav
 
 import (
+	"bytes"
 	"fmt"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -133,4 +135,19 @@ func TestExport(t *testing.T) {
 	}
 	f.do("GET "+cal, "").want(200, "END:VEVENT\r\nBEGIN:VEVENT\r\nUID:b", "END:VCALENDAR")
 	f.do("GET "+book, "").want(200, card("a", "FN:X")+card("b", "FN:X"))
+}
+
+func TestOversizedBodyIsDrained(t *testing.T) {
+	f := newFixture(t)
+	for _, length := range []int64{2 * collection.MaxObjectSize, -1} {
+		body := bytes.NewReader(make([]byte, 2*collection.MaxObjectSize))
+		r := httptest.NewRequest("PUT", calendars.of(f.account.ID).path()+"default/a", body)
+		r.ContentLength = length
+		r.Header.Set("Expect", "100-continue")
+		w := httptest.NewRecorder()
+		err := f.handler.serve(w, r, f.account, f.cluster.Service.Account(f.account.ID, f.account.Shard, 0))
+		if err != nil || w.Code != 403 || body.Len() > 0 {
+			t.Errorf("length %d: got status %d, error %v, and %d unread bytes", length, w.Code, err, body.Len())
+		}
+	}
 }

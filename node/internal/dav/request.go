@@ -78,9 +78,11 @@ func (q *request) readBody(limit int, tooBig error) ([]byte, error) {
 			return nil, reject(http.StatusRequestTimeout, "the request body is incomplete")
 		}
 	}
-	if q.Header.Get("Expect") == "" {
-		// A client that is still sending would get a connection reset instead of the reason.
-		_, _ = io.CopyN(io.Discard, q.Body, 4*int64(limit))
+	// A client that is still sending would get a connection reset instead of the reason. An Expect header
+	// does not mean that it waits, because a forwarding node adds one.
+	const maxDrainBytes = 64 << 20
+	if q.ContentLength <= maxDrainBytes {
+		_, _ = io.CopyN(io.Discard, q.Body, maxDrainBytes)
 	}
 	return nil, tooBig
 }

@@ -30,18 +30,6 @@ var ErrNoPasswordChecker = covey.Errorf(covey.NotFound, "no external source veri
 // cannot be used, for example because they are ambiguous.
 var ErrUndecided = covey.Errorf(covey.Unavailable, "the external source has no usable entry for the account")
 
-// Reload reads an account from its external source again, bypassing any cache. Unlike a lookup, it fails
-// if the source does not respond. It does nothing for an account that Covey manages.
-func (s *Service) Reload(ctx context.Context, a Account) error {
-	source, ok := s.external.(interface {
-		Reload(context.Context, covey.Address) error
-	})
-	if !ok || a.Origin == FromCovey {
-		return nil
-	}
-	return source.Reload(ctx, a.Address)
-}
-
 // CheckPassword has the external source verify a password; see PasswordChecker.
 func (s *Service) CheckPassword(ctx context.Context, c Credentials, password string) error {
 	checker, ok := s.external.(PasswordChecker)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/logon/history"
 )
@@ -27,8 +28,8 @@ var errMaybeChanged = covey.Errorf(covey.Unavailable, "the password does not mat
 func (s *Service) confirmRejection(ctx context.Context, n loginName, old userRecord, pass string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), catchUpTimeout) // a client that leaves is no outage
 	defer cancel()
-	if old.exists {
-		if err := s.dir.Reload(ctx, old.Account); err != nil {
+	if old.exists && old.Origin != directory.FromCovey && s.cfg.Reload != nil {
+		if err := s.cfg.Reload(ctx, old.Address); err != nil {
 			return fmt.Errorf("%w: %v", errMaybeChanged, err)
 		}
 	}

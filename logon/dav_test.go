@@ -67,7 +67,7 @@ func TestDAVRejectionNeedsCurrentSource(t *testing.T) {
 		_, err := dir.Sync(t.Context(), directory.External{Address: directorytest.Address(t, "ann@example.org"), Secret: secret})
 		return err
 	}
-	s, err := New(Config{Directory: dir, Delay: -1, PerAddr: 3})
+	s, err := New(Config{Directory: dir, Delay: -1, PerAddr: 3, Reload: source.Reload})
 	if err := errors.Join(err, store(password.Remote("1"))); err != nil {
 		t.Fatal(err)
 	}

@@ -75,6 +75,10 @@ type Config struct {
 	// recheck their sessions with Allowed. It must not block. It may be nil.
 	Ended func()
 
+	// Reload reads an account from its external source again, bypassing any cache, and fails if the
+	// source does not respond. It is called before a DAV login is rejected. It may be nil.
+	Reload func(context.Context, covey.Address) error
+
 	// History records successful and failed logins. It may be nil.
 	History *history.Log
 

@@ -115,7 +115,7 @@ func (n *Node) startLogon() (err error) {
 	})
 	n.background.Go(func() { n.history.Run(n.work) })
 	n.logon, err = logon.New(logon.Config{
-		Directory: n.engine.directory, Logger: n.cfg.Logger, SaltKey: n.links.SaltKey, Ended: n.logonsEnded, Share: n.sharer.put,
+		Directory: n.engine.directory, Reload: n.accounts.Reload, Logger: n.cfg.Logger, SaltKey: n.links.SaltKey, Ended: n.logonsEnded, Share: n.sharer.put,
 		History: n.history, CachedPasswords: n.memory.cachedPasswords(),
 	})
 	if err != nil {

@@ -21,8 +21,8 @@ type resource struct {
 	Status       string `xml:"DAV: status"`
 	ETag         string `xml:"DAV: propstat>prop>getetag"`
 	Principal    string `xml:"DAV: propstat>prop>current-user-principal>href"`
-	Calendars    string `xml:"DAV: propstat>prop>calendar-home-set>href"`
-	AddressBooks string `xml:"DAV: propstat>prop>addressbook-home-set>href"`
+	Calendars    string `xml:"propstat>prop>calendar-home-set>href"`
+	AddressBooks string `xml:"propstat>prop>addressbook-home-set>href"`
 }
 
 func (c Client) query(ctx context.Context, method, path, depth, body string) (multistatus, error) {

@@ -1,6 +1,7 @@
 package httpd
 
 import (
+	"bufio"
 	"context"
 	"io"
 	"net"
@@ -78,5 +79,28 @@ func TestNoBodyButInPost(t *testing.T) {
 	s.Handler().ServeHTTP(w, r)
 	if w.Code != http.StatusOK || body.Len() != before {
 		t.Errorf("status %d, %d octets were read", w.Code, before-body.Len())
+	}
+}
+
+// DAV clients send a body to the well-known URIs, and follow the redirect on the same connection.
+func TestUnusedBodyKeepsConnection(t *testing.T) {
+	s := newServer(t, nil)
+	s.Register(Route{Pattern: "PROPFIND /start", Handler: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }})
+	server := httptest.NewServer(s.Handler())
+	defer server.Close()
+	conn, err := net.Dial("tcp", server.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	responses := bufio.NewReader(conn)
+	for i := range 100 {
+		if _, err := io.WriteString(conn, "PROPFIND /start HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\nbody"); err != nil {
+			t.Fatalf("request %d: %v", i, err)
+		}
+		resp, err := http.ReadResponse(responses, nil)
+		if err != nil || resp.StatusCode != http.StatusNoContent {
+			t.Fatalf("request %d: %v, %v", i, resp, err)
+		}
 	}
 }

@@ -154,6 +154,9 @@ func (s *Server) Handler() http.Handler {
 		default:
 			// http.Request.FormValue would parse the body as a form regardless of the method, and spool a
 			// large one to disk.
+			if r.ContentLength != 0 {
+				r = r.WithContext(r.Context()) // a copy, because net/http must skip the body to reuse the connection
+			}
 			r.Body, r.ContentLength = http.NoBody, 0
 			guarded.ServeHTTP(w, r)
 		}

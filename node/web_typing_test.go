@@ -200,8 +200,8 @@ func TestWebAddressBook(t *testing.T) {
 
 	cards := "BEGIN:VCARD\r\nFN:Ann\r\nEMAIL:ANN@example.org\r\nEMAIL:ann@home.example\r\nTEL:123\r\nEND:VCARD\r\n" +
 		"BEGIN:VCARD\r\nFN:Bob\r\nEMAIL:bob@example.org\r\nEND:VCARD\r\nBEGIN:VCARD\r\nFN:Plumber\r\nTEL:5\r\nEND:VCARD\r\n"
-	b.upload("/contacts/import", nil, "all.vcf", cards).expect(t, "1 contact added, 1 updated, 1 skipped (no email address).")
-	b.upload("/contacts/import", nil, "all.vcf", cards).expect(t, "0 contacts added, 1 skipped (no email address).", "2 contacts")
+	b.upload("/contacts/import", nil, "all.vcf", cards).expect(t, "2 contacts added, 1 updated.")
+	b.upload("/contacts/import", nil, "all.vcf", cards).expect(t, "0 contacts added. 3 already in your contacts.", "3 contacts")
 	out := b.get("/contacts/export").expect(t, "FN:Ann Smith\r\n", "EMAIL;TYPE=INTERNET:ann@home.example\r\n", "TEL:123\r\n", "FN:Bob\r\n")
 	if !strings.HasPrefix(out.header.Get("Content-Disposition"), "attachment") {
 		t.Errorf("headers %v", out.header)
@@ -209,14 +209,14 @@ func TestWebAddressBook(t *testing.T) {
 	b.get("/contacts?find=BOB").expect(t, "<b>Bob</b>").without(t, "<b>Ann Smith</b>")
 	f = b.get(b.get("/contacts?find=bob").link(t, "/contacts?id=")).expect(t, "Edit Bob").form(t, "phone")
 	f.Set("do", "delete")
-	b.post("/contacts", f).expect(t, "1 contact").without(t, "<b>Bob</b>")
+	b.post("/contacts", f).expect(t, "2 contacts").without(t, "<b>Bob</b>")
 
 	var many strings.Builder
 	for i := range 1000 {
 		many.WriteString("BEGIN:VCARD\r\nEMAIL:p" + strconv.Itoa(i) + "@example.org\r\nEND:VCARD\r\n")
 	}
-	b.upload("/contacts/import", nil, "many.vcf", many.String()).expect(t, "limit of 1000 contacts")
-	b.get("/contacts").expect(t, "1 contact")
+	b.upload("/contacts/import", nil, "many.vcf", many.String()).expect(t, "000 contacts added.")
+	b.get("/contacts").expect(t, "002 contacts")
 }
 
 // A letter goes out under any address of the user: From is a choice.

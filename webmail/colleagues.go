@@ -56,8 +56,8 @@ func (v contactsHandler) addColleagues(found map[string]*suggestion) error {
 	return err
 }
 
-// searchColleagues responds with the colleagues whose address starts with the typed text.
-func (v contactsHandler) searchColleagues(typed string) (err error) {
+// searchPeople responds with the matching contacts, and the colleagues whose address starts with the typed text.
+func (v contactsHandler) searchPeople(typed string) (err error) {
 	var list []*suggestion
 	prefix, _, _ := strings.Cut(textclean.Line(typed, addrlist.MaxAddress), "@")
 	if prefix != "" && v.suggestsColleagues() {
@@ -65,8 +65,11 @@ func (v contactsHandler) searchColleagues(typed string) (err error) {
 			return err
 		}
 	}
-	v.writeSuggestions(list)
-	return nil
+	contacts, err := v.completeContacts(v.r.FormValue("contact"))
+	if err == nil {
+		v.writeSuggestions(append(contacts, list...))
+	}
+	return err
 }
 
 // colleagues returns the other enabled accounts in the mailbox's domain whose address starts with

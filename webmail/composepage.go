@@ -126,6 +126,13 @@ func (v composeHandler) showCompose() error {
 func (v composeHandler) startDraft(page *composePage) (title string, err error) {
 	page.Edit, page.New = new(submission.Edit), true
 	page.ID, page.To, page.Subject = submission.NewID(), v.r.FormValue("to"), v.r.FormValue("subject")
+	if group := v.r.FormValue("group"); group != "" {
+		members, err := contactsHandler(v).groupRecipients(group)
+		if err != nil {
+			return "", err
+		}
+		page.To = strings.Join(members, ", ")
+	}
 	applyMailto(&page.Fields, v.r.FormValue("mailto"))
 	page.Sanitize()
 	mode, signatures := submission.ReplyMode(v.r.FormValue("answer")), v.signatures()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"mime/multipart"
 	"net/http"
 	"strconv"
 	"strings"
@@ -19,14 +20,22 @@ import (
 // importTimeout limits how long storing imported contacts may take.
 const importTimeout = time.Minute
 
-// importContacts imports vCard or CSV files; see account.Import. Nothing is stored unless every
-// file can be read and all contacts fit within the limit.
+// importContacts imports vCard or CSV files.
 func (v contactsHandler) importContacts() error {
 	v.limitBody(v.s.cfg.MaxMessageBytes)
 	parts, err := v.r.MultipartReader()
 	if err != nil {
 		return covey.Errorf(covey.Invalid, "import contacts: %w", err)
 	}
+	if v.user().AddressBooks().Enabled() {
+		return v.importCards(parts)
+	}
+	return v.importRecords(parts)
+}
+
+// importRecords imports contacts until every node is upgraded; see account.Import. Nothing is stored
+// unless every file can be read and all contacts fit within the limit.
+func (v contactsHandler) importRecords(parts *multipart.Reader) error {
 	list, err := v.user().Contacts(v.r.Context())
 	if err != nil {
 		return err
@@ -79,6 +88,8 @@ func importError(lang *i18n.Language, err error) error {
 	switch {
 	case errors.As(err, &format):
 		return userError{Status: http.StatusBadRequest, Text: lang.Error(covey.Bound(format), "") + nothing}
+	case errors.Is(err, covey.Invalid):
+		return userError{Status: http.StatusBadRequest, Text: lang.Error(err, "The request is not valid.") + nothing}
 	case errors.Is(err, account.ErrContactsFull):
 		return userError{Status: http.StatusTooManyRequests, Text: lang.Error(err, "") + nothing}
 	}
@@ -92,6 +103,8 @@ type contactImport struct {
 	cards          int
 	assumedCharset bool     // see vcard.Report
 	omitted        []string // the fields that were not imported, as shown to the user
+	keptAddress    string   // the first invalid address that was imported as written
+	strayLines     int
 }
 
 func newContactImport(lang *i18n.Language, existing []account.Contact) *contactImport {
@@ -128,6 +141,12 @@ func (in *contactImport) String() string {
 	}
 	if in.BadAddress != "" {
 		text += " " + in.lang.T("Invalid addresses were skipped, such as “{address}”.", in.BadAddress)
+	}
+	if in.keptAddress != "" {
+		text += " " + in.lang.T("“{address}” is not a valid email address.", in.keptAddress)
+	}
+	if in.strayLines > 0 {
+		text += " " + in.lang.T("Text outside the vCards was skipped.")
 	}
 	if in.Shortened != "" {
 		text += " " + in.lang.T("Contacts with too many addresses or too much text were shortened, such as “{name}”.", in.Shortened)

@@ -77,7 +77,7 @@ func TestImportReportsShortenedContacts(t *testing.T) {
 }
 
 func TestImportErrorsNameTheCause(t *testing.T) {
-	s := newSite(t)
+	s := newSiteWithRecords(t)
 	// This site has no Sorter, so all kinds of records share a limit, as they do during an upgrade.
 	for i := 0; i < storage.MaxRecords-200; i += 100 {
 		changes := make([]storage.RecordChange, 100)

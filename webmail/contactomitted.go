@@ -36,6 +36,10 @@ func (in *contactImport) addOmitted(report vcard.Report) {
 		}
 		names = append(names, name)
 	}
+	in.omit(names)
+}
+
+func (in *contactImport) omit(names []string) {
 	for _, name := range names {
 		if name != "" && len(in.omitted) < maxOmitted && !slices.Contains(in.omitted, name) {
 			in.omitted = append(in.omitted, name)

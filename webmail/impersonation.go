@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/rawheader"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -102,6 +103,19 @@ func (p *threadRenderer) knows(sender covey.Address, d inbound.Decision) (bool, 
 			for _, address := range account.ContactAddresses(r) {
 				p.contacts[strings.ToLower(address)] = true
 			}
+		}
+		// The records are read first, so that a contact that is being converted is found.
+		if p.books, err = listAddressBooks(p.v); err != nil {
+			return false, err
+		}
+		contacts, _ := p.books.size()
+		if err := p.reserve(contacts * collection.EntryMemory); err != nil {
+			return false, err
+		}
+	}
+	for _, book := range p.books {
+		if found, err := book.HasAddress(ctx, sender.String()); found || err != nil {
+			return found, err
 		}
 	}
 	return p.contacts[strings.ToLower(sender.String())], nil

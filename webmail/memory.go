@@ -14,7 +14,7 @@ import (
 const (
 	pageMemory     = 1 << 20   // template output and a gzip writer
 	downloadMemory = 512 << 10 // one chunk of a message and copy buffers
-	contactsMemory = 8 << 20   // the whole address book, decoded and rendered
+	contactsMemory = 8 << 20   // a page, and contacts that are still in records; see openBooks
 
 	formFactor      = 8  // a form field is read, decoded, and encoded again
 	markupFactor    = 24 // HTML from the editor is sanitized and converted to text

@@ -105,23 +105,26 @@ func (s *Server) serveAccount(w http.ResponseWriter, r *http.Request, claim *htt
 	return nil
 }
 
-// fail responds with an error page. It is the one place where error kinds are mapped to status
-// codes and default messages.
+// fail responds with an error page.
 func (v *request) fail(err error) {
 	if v.r.Context().Err() != nil {
 		return // the browser disconnected
 	}
+	p := explainError(v, err)
+	v.showError(p.Status, p.Text)
+}
+
+// explainError is the one place where error kinds are mapped to status codes and default messages. It
+// logs unexpected errors.
+func explainError(v *request, err error) userError {
 	if p, ok := errors.AsType[userError](err); ok {
-		v.showError(p.Status, p.Text)
-		return
+		return p
 	}
 	if errors.Is(err, account.ErrUpgrading) {
-		v.showError(http.StatusServiceUnavailable, v.lang.T("This feature will be available once the server upgrade is complete. Try again later."))
-		return
+		return userError{Status: http.StatusServiceUnavailable, Text: v.lang.T("This feature will be available once the server upgrade is complete. Try again later.")}
 	}
 	if errors.Is(err, memory.ErrExhausted) {
-		v.showError(http.StatusServiceUnavailable, v.lang.T("The server is busy. Try again in a few seconds."))
-		return
+		return userError{Status: http.StatusServiceUnavailable, Text: v.lang.T("The server is busy. Try again in a few seconds.")}
 	}
 	status, text := http.StatusInternalServerError, v.lang.T("Something went wrong. The error has been logged. Please try again.")
 	switch covey.KindOf(err) {
@@ -151,7 +154,7 @@ func (v *request) fail(err error) {
 	if status == http.StatusInternalServerError || covey.KindOf(err) == covey.Corrupt {
 		v.s.log.Error("request failed", "account", v.account.Address.String(), "path", v.r.URL.Path, "err", err)
 	}
-	v.showError(status, text)
+	return userError{Status: status, Text: text}
 }
 
 func (v *request) showError(status int, text string) {

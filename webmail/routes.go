@@ -80,6 +80,7 @@ var routes = map[string]func(*request) error{
 
 	"GET /contacts":         on(contactsHandler.showContacts),
 	"POST /contacts":        on(contactsHandler.changeContact),
+	"GET /contacts/photo":   on(contactsHandler.servePhoto),
 	"GET /contacts/export":  on(contactsHandler.exportContacts),
 	"POST /contacts/import": on(contactsHandler.importContacts),
 

@@ -137,6 +137,6 @@ func (v settingsHandler) saveDelegateSignature(f *signatureField) error {
 		own = &f.Signature
 	}
 	// v.mail is read-only for a delegate who may send but not change mail. The signature is theirs to change.
-	user := account.New(account.Config{Directory: v.s.cfg.Directory, Logger: v.s.log}, v.account, v.session.Mail)
+	user := account.New(account.Config{Directory: v.s.cfg.Directory, Logger: v.s.log, Collections: v.s.cfg.Collections}, v.account, v.session.Mail)
 	return user.SetDelegateSignature(v.r.Context(), own)
 }

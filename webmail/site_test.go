@@ -47,7 +47,11 @@ func newSite(t *testing.T) *site {
 
 func newSiteWith(t *testing.T, mail *mailboxtest.Cluster, nodes Nodes) *site {
 	t.Helper()
-	dir := directorytest.New(t)
+	return newSiteIn(t, directorytest.New(t), mail, nodes)
+}
+
+func newSiteIn(t *testing.T, dir *directory.Service, mail *mailboxtest.Cluster, nodes Nodes) *site {
+	t.Helper()
 	directorytest.Add(t, dir, "alice@example.org", secretHash)
 	gate, err := logon.New(logon.Config{Directory: dir, Delay: -1})
 	if err != nil {

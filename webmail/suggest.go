@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
@@ -30,37 +29,36 @@ type suggestion struct {
 // suggest returns the autocomplete list for address fields as JSON. It combines the contacts with
 // the recipients of sent mail, including mail sent from other clients, and with colleagues. Frequent
 // and recent recipients come first. The compose page fetches the list once and filters it as the user
-// types. With the "q" parameter, the list has only the colleagues whose address starts with it.
+// types. With the "q" parameter, the list has only the colleagues whose address starts with it, and
+// the contacts that match "contact". With "groups" it has the names of groups, and with "group" the members of one.
 func (v contactsHandler) suggest() error {
 	v.wantsJSON = true
 	if q := v.r.FormValue("q"); q != "" {
-		return v.searchColleagues(q)
+		return v.searchPeople(q)
 	}
-	var contacts []account.Contact
-	if v.session.Can().Own { // contacts are not part of a shared mailbox
-		var err error
-		if contacts, err = v.user().Contacts(v.r.Context()); err != nil {
-			return err
+	if v.r.FormValue("groups") != "" {
+		return v.suggestGroups()
+	}
+	if group := v.r.FormValue("group"); group != "" {
+		members, err := v.groupRecipients(group)
+		if err == nil {
+			v.writeJSON(http.StatusOK, members)
 		}
+		return err
 	}
 	found := make(map[string]*suggestion)
 	if err := v.collectRecipients(found); err != nil {
 		return err
 	}
-	for _, p := range contacts {
-		for _, address := range p.Addresses {
-			k := found[strings.ToLower(address)]
-			if k == nil {
-				k = &suggestion{address: address}
-				found[strings.ToLower(address)] = k
-			}
-			if p.Name != "" { // prefer the name in the contacts
-				k.name = p.Name
-			}
-		}
-	}
 	if err := v.addColleagues(found); err != nil {
 		return err
+	}
+	more, err := v.addContacts(found)
+	if err != nil {
+		return err
+	}
+	if more {
+		v.w.Header().Add(searchColleaguesHeader, "contacts")
 	}
 	list := slices.Collect(maps.Values(found))
 	slices.SortFunc(list, func(a, b *suggestion) int {

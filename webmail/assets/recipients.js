@@ -51,13 +51,15 @@
 	const fromClipboard = (text) => text.replace(/\r/g, "").replace(/(^|[\s<,;])mailto:/gi, "$1")
 		.replace(/^([^@\n]+)\t([^\s@<]+@\S+)$/gm, (line, name, address) => `"${name.replace(/["\\]/g, "").replace(/\s+/g, " ").trim()}" <${address}>`).replace(/\t/g, "\n");
 
-	// The suggestions are fetched once. In a large domain, the server also searches for colleagues.
+	// The suggestions are fetched once. If there are too many colleagues or contacts, the server also searches.
 	const normalize = (s) => s.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
 	const lookups = new Map();
-	let canSearch = false;
+	let canSearch = false, searchesContacts = false, hasGroups = false;
 	const lookUp = (query) => {
 		if (!lookups.has(query)) lookups.set(query, fetch(mailboxURL("/people" + query)).then((r) => {
 			canSearch ||= r.headers.has("Covey-Search");
+			searchesContacts ||= r.headers.get("Covey-Search")?.includes("contacts");
+			hasGroups ||= r.headers.has("Covey-Groups");
 			return r.ok ? r.json() : Promise.reject();
 		}).then((list) => list.map((text) => ({text, words: ` ${normalize(text)} ${normalize(text).replace(/[<>"@._-]+/g, " ")}`})), () => {
 			lookups.delete(query);
@@ -66,12 +68,17 @@
 		return lookups.get(query);
 	};
 
+	const lookUpKnown = async () => {
+		const people = await lookUp(""), groups = hasGroups ? await lookUp("?groups=1") : [];
+		return [...groups.map(({text, words}) => ({text: tr("{name} (group)", {name: text}), words, group: text})), ...people];
+	};
+
 	// addSuggestions turns an input into a combobox. It offers the addresses for which isNew is true.
 	const addSuggestions = (input, isNew, choose) => {
 		const id = "people-" + input.name, list = element("ul", {id, class: "people", role: "listbox", "aria-label": tr("Suggestions"), hidden: ""});
 		input.closest(".field").append(list);
 		for (const [key, value] of Object.entries({role: "combobox", "aria-autocomplete": "list", "aria-expanded": "false", "aria-controls": id})) input.setAttribute(key, value);
-		let at = -1, searchTimer;
+		let at = -1, shown = [], searchTimer;
 		const select = (n) => {
 			at = n;
 			[...list.children].forEach((li, i) => li.setAttribute("aria-selected", i === at));
@@ -86,30 +93,31 @@
 		const show = (candidates) => {
 			const typed = normalize(input.value).replace(/^[\s"]+/, ""), found = new Map();
 			for (const p of typed ? candidates : []) {
-				if (found.size < 8 && p.words.includes(" " + typed) && isNew(p.text) && !found.has(keyOf(p.text))) found.set(keyOf(p.text), p.text);
+				if (found.size < 8 && p.words.includes(" " + typed) && isNew(p.text) && !found.has(keyOf(p.text))) found.set(keyOf(p.text), p);
 			}
 			if (!found.size || document.activeElement !== input) return close();
-			list.replaceChildren(...[...found.values()].map((text, i) => element("li", {id: `${id}-${i}`, role: "option"}, text)));
+			shown = [...found.values()];
+			list.replaceChildren(...shown.map(({text}, i) => element("li", {id: `${id}-${i}`, role: "option"}, text)));
 			list.hidden = false;
 			input.setAttribute("aria-expanded", "true");
 			select(/@.+\./.test(typed) ? -1 : 0); // do not override a complete address
 		};
 		input.addEventListener("input", async () => {
-			const known = await lookUp(""), typed = input.value, prefix = typed.trim().split(/[\s@]/)[0].toLowerCase();
+			const known = await lookUpKnown(), typed = input.value, prefix = typed.trim().split(/[\s@]/)[0].toLowerCase();
 			show(known);
 			clearTimeout(searchTimer);
 			if (canSearch && prefix) searchTimer = setTimeout(async () => {
-				const colleagues = await lookUp("?" + new URLSearchParams({q: prefix}));
-				if (input.value === typed && at <= 0) show([...known, ...colleagues]); // unless the user has moved on
+				const more = await lookUp("?" + new URLSearchParams(searchesContacts ? {q: prefix, contact: typed} : {q: prefix}));
+				if (input.value === typed && at <= 0) show([...known, ...more]); // unless the user has moved on
 			}, 120);
 		});
 		list.addEventListener("mousedown", (e) => { // fires before the input loses focus
 			e.preventDefault();
 			if (!e.target.matches("li")) return;
-			choose(e.target.textContent);
+			choose(shown[[...list.children].indexOf(e.target)]);
 			close();
 		});
-		input.addEventListener("focus", () => lookUp(""), {once: true});
+		input.addEventListener("focus", lookUpKnown, {once: true});
 		input.addEventListener("blur", close);
 		input.addEventListener("keydown", (e) => {
 			if (list.hidden || composing(e) || e.ctrlKey || e.metaKey) return;
@@ -117,7 +125,7 @@
 			if (e.key === "ArrowDown") select((at + 1) % n);
 			else if (e.key === "ArrowUp") select(at > 0 ? at - 1 : n - 1);
 			else if (e.key === "Escape") close();
-			else if (picks && at >= 0) choose(list.children[at].textContent), close();
+			else if (picks && at >= 0) choose(shown[at]), close();
 			else return picks && close();
 			e.preventDefault();
 			e.stopImmediatePropagation();
@@ -174,6 +182,15 @@
 			if (added.length > 1) changed(trn("Added {n} address.", "Added {n} addresses.", {n: added.length}) + " " + count.textContent);
 			else changed(added.length ? tr("Added {recipient}", {recipient: added[0].firstChild.title}) : "");
 		};
+		// Until its members arrive, a group is an invalid recipient, so the message cannot be sent without them.
+		const commitGroup = async ({text, group}) => {
+			commit([text]);
+			const chip = input.previousSibling, members = await lookUp("?" + new URLSearchParams({group}));
+			if (!members.length || !chip.isConnected) return;
+			const added = insert(members.map((m) => m.text));
+			chip.replaceWith(...added);
+			changed(trn("Added {n} address.", "Added {n} addresses.", {n: added.length}));
+		};
 		const commitTyped = () => { if (input.value || input.nextSibling) commit(split(input.value)); };
 		const edit = (chip) => {
 			commitTyped();
@@ -195,7 +212,7 @@
 		showCount();
 		if (hadFocus) input.focus();
 		form.addEventListener("formdata", (e) => e.formData.set(name, value()));
-		addSuggestions(input, isNew, (text) => commit([text]));
+		addSuggestions(input, isNew, (choice) => choice.group ? commitGroup(choice) : commit([choice.text]));
 
 		input.addEventListener("input", (e) => { // not keydown, which virtual keyboards do not report
 			const composed = e.isComposing || /Composition/.test(e.inputType); // Safari may report only the type

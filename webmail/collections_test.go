@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/autoconfig"
+	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/mailbox"
@@ -126,4 +128,12 @@ func TestCollectionsAreOnlyForTheOwner(t *testing.T) {
 			t.Errorf("a delegate can use %s", route)
 		}
 	}
+}
+
+func TestCollectionsDuringUpgrade(t *testing.T) {
+	s := newSite(t)
+	s.cfg.Directory, _ = directorytest.AtLevel(t, feature.Collections.Level()-1)
+	directorytest.Add(t, s.cfg.Directory, "alice@example.org", secretHash)
+	s.shows(collectionsPath, "upgrade is complete", "-Import into")
+	s.importCollection("into", "", calendarFile(1), http.StatusServiceUnavailable, "upgrade is complete")
 }

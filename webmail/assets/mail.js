@@ -39,7 +39,7 @@
 	for (const a of all("a[href*='/write?answer=']")) a.href += "&zone=" + encodeURIComponent(Intl.DateTimeFormat().resolvedOptions().timeZone); // for the "On ... wrote" line
 	const local = (d) => new Date(d - d.getTimezoneOffset() * 6e4).toISOString();
 	if (!timeZone) {
-		for (const d of all("input[type=datetime-local]")) d.min = local(new Date()).slice(0, 16), d.value = local(new Date(Date.now() + 36e5)).slice(0, 16);
+		for (const d of all("input[type=datetime-local][name=at]")) d.min = local(new Date()).slice(0, 16), d.value = local(new Date(Date.now() + 36e5)).slice(0, 16);
 		for (const d of all("input[type=date][data-at]")) d.value = local(new Date(d.dataset.at)).slice(0, 10);
 	}
 

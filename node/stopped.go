@@ -170,11 +170,20 @@ func (s *Stopped) FindAccount(ctx context.Context, name string) (found admin.Fou
 // shard, and so may have accepted mail after this one stopped. The error is covey.NotFound if the
 // node has no replica of the shard.
 func (s *Stopped) Source(ctx context.Context, a transfer.Account) (_ transfer.Source, replicated bool, err error) {
-	members, _ := s.log.Group(a.Shard).ConfState()
-	if _, err := s.openShard(ctx, a.Shard); err != nil {
+	client, replicated, err := s.Client(ctx, a.Shard)
+	if err != nil {
 		return nil, false, err
 	}
-	return s.mail().Source(a), len(members.GetVoters()) != 1 || members.GetVoters()[0] != uint64(s.folder.ID), nil
+	return client.Source(a), replicated, nil
+}
+
+// Client is like Source, but returns a client that reads everything in a shard.
+func (s *Stopped) Client(ctx context.Context, shard covey.ShardID) (_ *transfer.Client, replicated bool, err error) {
+	members, _ := s.log.Group(shard).ConfState()
+	if _, err := s.openShard(ctx, shard); err != nil {
+		return nil, false, err
+	}
+	return s.mail(), len(members.GetVoters()) != 1 || members.GetVoters()[0] != uint64(s.folder.ID), nil
 }
 
 // openShard returns the temporary copy of a shard, or covey.NotFound if the node has no replica.

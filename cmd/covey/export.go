@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/service/objectfile"
 	"github.com/covey-mail/covey/migrate/export"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
@@ -38,6 +39,7 @@ type exportResult struct {
 	Format  export.Format `json:"format"`
 	Backup  time.Time     `json:"backup,omitzero"` // when the backup run started
 	export.Report
+	Collections objectfile.Exported `json:"collections,omitzero"`
 }
 
 func (c *exportCmd) format() export.Format {
@@ -77,7 +79,7 @@ func (c *exportCmd) Run(ctx context.Context, io stdio) error {
 	if err != nil {
 		return err
 	}
-	return c.write(ctx, io, a, transfer.NewClient(client.Transfer).Source(transfer.Account{ID: a.ID, Shard: a.Shard}))
+	return c.write(ctx, io, a, nodeExportSource(transfer.NewClient(client.Transfer), transfer.Account{ID: a.ID, Shard: a.Shard}))
 }
 
 func (c *exportCmd) fromBackup(ctx context.Context, io stdio) error {
@@ -114,7 +116,11 @@ func (c *exportCmd) fromBackup(ctx context.Context, io stdio) error {
 		return fmt.Errorf("%s has had a different owner since that backup; to export the previous owner's mail, specify id:%d", c.Address, a.ID)
 	}
 	c.backup = run.Info().Started
-	return c.write(ctx, io, a, run.Source(transfer.Account{ID: a.ID, Shard: a.Shard}))
+	source, err := backupExportSource(ctx, run, transfer.Account{ID: a.ID, Shard: a.Shard})
+	if err != nil {
+		return err
+	}
+	return c.write(ctx, io, a, source)
 }
 
 // hasNewOwner reports whether the cluster that made a backup is running here, and has since given
@@ -140,14 +146,14 @@ func (c *exportCmd) fromStopped(ctx context.Context, io stdio, dir string) error
 	if err != nil {
 		return err
 	}
-	source, replicated, err := stopped.Source(ctx, transfer.Account{ID: a.ID, Shard: a.Shard})
+	client, replicated, err := stopped.Client(ctx, a.Shard)
 	if err != nil {
 		return err
 	}
 	if replicated {
 		io.warn("the node is not running, so the export lacks anything that other nodes accepted without it")
 	}
-	return c.write(ctx, io, a, source)
+	return c.write(ctx, io, a, nodeExportSource(client, transfer.Account{ID: a.ID, Shard: a.Shard}))
 }
 
 // choose returns the account to export. An address never selects a removed account, whose mail may
@@ -170,12 +176,17 @@ func (c *exportCmd) choose(found admin.Found, err error) (admin.Account, error) 
 	return admin.Account{}, fmt.Errorf("%s has been removed; to export its mail, specify the account by ID: %s", c.Address, strings.Join(owners, ", "))
 }
 
-func (c *exportCmd) write(ctx context.Context, io stdio, a admin.Account, source transfer.Source) error {
+func (c *exportCmd) write(ctx context.Context, io stdio, a admin.Account, source exportSource) error {
 	terminal, interval, last := isTerminal(io.err), progressInterval, time.Now()
 	if terminal {
 		interval = 200 * time.Millisecond
 	}
-	report, err := export.Run(ctx, source, c.Path, export.Options{Format: c.format(), Folder: c.Folder, Progress: func(done, total int) {
+	var objects objectfile.Exported
+	addObjects := func(root *os.Root) (err error) {
+		objects, err = objectfile.Export(ctx, source.objects, root)
+		return err
+	}
+	report, err := export.Run(ctx, source.mail, c.Path, export.Options{Format: c.format(), Folder: c.Folder, AddFiles: addObjects, Progress: func(done, total int) {
 		if time.Since(last) < interval {
 			return
 		}
@@ -193,12 +204,15 @@ func (c *exportCmd) write(ctx context.Context, io stdio, a admin.Account, source
 		return err
 	}
 	if c.JSON {
-		err = io.json(exportResult{a.Address, c.Path, c.format(), c.backup, report})
+		err = io.json(exportResult{a.Address, c.Path, c.format(), c.backup, report, objects})
 	} else {
-		err = printExport(io, exportResult{a.Address, c.Path, c.format(), c.backup, report})
+		err = printExport(io, exportResult{a.Address, c.Path, c.format(), c.backup, report, objects})
 	}
 	if err == nil && len(report.Failures) > 0 {
 		err = errors.New("some mail could not be read: if it was moved or deleted meanwhile, export again; if it is corrupt, export from another node or backup")
+	}
+	if err == nil && objects.Failed > 0 {
+		err = errors.New("some events or contacts could not be read: export again, or from another node or backup")
 	}
 	return err
 }
@@ -216,6 +230,10 @@ func printExport(io stdio, r exportResult) error {
 	}
 	for _, f := range r.Failures {
 		fmt.Fprintf(io.out, "not exported: %s: %s\n", strings.TrimSuffix(f.Folder+", "+f.Message, ", "), oneLine(f.Error))
+	}
+	printOmissions(io, "not exported", r.Collections.Omissions)
+	for _, f := range r.Collections.Files {
+		fmt.Fprintf(io.out, "exported %s of %s %q to %s\n", plural(f.Exported, "item"), f.Kind, f.Title, f.Path)
 	}
 	if !r.Backup.IsZero() {
 		fmt.Fprintf(io.out, "read from the backup of %s\n", r.Backup.Local().Format(time.DateTime))

@@ -38,6 +38,24 @@ func deliverByTransfer(t *testing.T, dir, address, text string) admin.Account {
 	return *found.Current
 }
 
+// crashedCopy copies a running node's directory. That is what a crash leaves: the mail is only in the log.
+func crashedCopy(t *testing.T, dir string) string {
+	t.Helper()
+	crashed := t.TempDir()
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || !d.Type().IsRegular() || strings.Contains(d.Name(), "reserve") {
+			return err
+		}
+		to := filepath.Join(crashed, strings.TrimPrefix(path, dir))
+		data, err := os.ReadFile(path)
+		return errors.Join(err, os.MkdirAll(filepath.Dir(to), 0o700), os.WriteFile(to, data, 0o600))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return crashed
+}
+
 func TestExport(t *testing.T) {
 	t.Parallel()
 	dir, out := serveWith(t, func(cfg *node.Config) { cfg.Limits.SegmentSize = 1 << 20 }), t.TempDir()
@@ -57,19 +75,7 @@ func TestExport(t *testing.T) {
 	wantText(t, ok(t, "", "export", "joe@example.org", filepath.Join(t.TempDir(), "all.mbox"), "--format", "maildir", "--data", dir), "a Maildir")
 	wantText(t, ok(t, "", "user", "set", "joe@example.org", "--forward", "joe@example.net", "--data", dir), "forwards to joe@example.net and keeps a copy")
 
-	// A copy of a running node's directory is what a crash leaves: the mail is only in the log.
-	crashed := t.TempDir()
-	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() || strings.Contains(d.Name(), "reserve") {
-			return err
-		}
-		to := filepath.Join(crashed, strings.TrimPrefix(path, dir))
-		data, err := os.ReadFile(path)
-		return errors.Join(err, os.MkdirAll(filepath.Dir(to), 0o700), os.WriteFile(to, data, 0o600))
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	crashed := crashedCopy(t, dir)
 	repository, key := filepath.Join(out, "backup"), filepath.Join(out, "key")
 	if r := covey(t, "", "backup", "run", "--to", repository, "--key-file", key, "--data", dir); r.code != 0 {
 		t.Fatal(r.err)

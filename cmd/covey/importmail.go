@@ -24,6 +24,9 @@ type importCmd struct {
 	Maildir importMaildirCmd `cmd:"" help:"Import a Maildir, with the UIDs and POP3 UIDLs of Dovecot or Courier."`
 	Mbox    importMboxCmd    `cmd:"" help:"Import an mbox file or a directory of them, including Thunderbird's folders and Google Takeout."`
 	IMAP    importIMAPCmd    `cmd:"" name:"imap" help:"Import from an IMAP server."`
+
+	Calendars importCalendarsCmd `cmd:"" aliases:"contacts" help:"Import calendars and contacts from .ics, .vcf and .zip files."`
+	Radicale  importRadicaleCmd  `cmd:"" help:"Import the calendars and contacts of all users of Radicale."`
 }
 
 // importFlags are the flags that all import commands have.

@@ -38,14 +38,14 @@ type commands struct {
 	Apply   applyCmd   `cmd:"" help:"Create the domains, accounts, aliases, roles, settings and backup schedule that a file declares."`
 	Domain  domainCmd  `cmd:"" help:"Manage domains."`
 	User    userCmd    `cmd:"" help:"Manage accounts."`
-	Export  exportCmd  `cmd:"" help:"Write an account's mail to a Maildir or to mbox files."`
+	Export  exportCmd  `cmd:"" help:"Write an account's mail to a Maildir or to mbox files, with its calendars and contacts."`
 	Alias   aliasCmd   `cmd:"" help:"Manage aliases."`
 	Passwd  passwdCmd  `cmd:"" help:"Set an account's password."`
 	Node    nodeCmd    `cmd:"" help:"Manage the nodes of the cluster."`
 	Cluster clusterCmd `cmd:"" help:"Manage cluster-wide settings."`
 	Queue   queueCmd   `cmd:"" help:"Manage the outbound queue and delayed local deliveries."`
 	Sending sendingCmd `cmd:"" help:"Manage the sending limits of accounts, and accounts that are on hold."`
-	Import  importCmd  `cmd:"" help:"Import mail from a Maildir, mbox files or an IMAP server."`
+	Import  importCmd  `cmd:"" help:"Import mail from a Maildir, mbox files or an IMAP server, or calendars and contacts from files."`
 	Trace   traceCmd   `cmd:"" help:"Show what happened to a message, across all nodes."`
 	Spam    spamCmd    `cmd:"" help:"Manage spam filtering."`
 	Backup  backupCmd  `cmd:"" help:"Make, schedule and check backups."`

@@ -47,6 +47,9 @@ type Options struct {
 	Folder string
 
 	Progress func(done, total int) // called after each message; may be nil
+
+	// AddFiles, if not nil, adds other data to the export of a whole account, before that is synced.
+	AddFiles func(*os.Root) error
 }
 
 // A Report accounts for every message that the source listed.
@@ -149,6 +152,9 @@ func (r *run) toDirectory(ctx context.Context, folders []transfer.Folder, path s
 	var w writer = &mboxWriter{root: root, note: r.note}
 	if o.Format == Maildir {
 		w, err = r.startMaildir(ctx, root, o)
+	}
+	if err == nil && o.AddFiles != nil && o.Folder == "" {
+		err = o.AddFiles(root)
 	}
 	if err == nil {
 		err = r.write(ctx, w, folders, root)

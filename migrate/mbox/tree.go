@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/service/objectfile"
 	"github.com/covey-mail/covey/migrate/internal/sniff"
 	"github.com/covey-mail/covey/migrate/mailfile"
 	"github.com/covey-mail/covey/storage"
@@ -193,6 +194,7 @@ func (w *treeWalker) visitFile(name string) {
 	case auxiliary && base[0] != '.' && errors.Is(f.err, fs.ErrPermission):
 		w.warnf("%s: skipped, because its name is not that of a folder: %v", filepath.Join(w.dir, name), f.err)
 	case auxiliary && (f.err != nil || f.empty):
+	case path.Dir(name) == objectfile.Directory && !expected && (f.empty || errors.Is(f.err, errNotMbox)):
 	case errors.Is(f.err, errNotMbox) && !expected:
 		w.addStray(name)
 	default:

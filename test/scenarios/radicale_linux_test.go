@@ -23,6 +23,10 @@ const (
 	davAddressBook = `<mkcol xmlns="DAV:" xmlns:C="urn:ietf:params:xml:ns:carddav"><set><prop><resourcetype><collection/><C:addressbook/></resourcetype></prop></set></mkcol>`
 )
 
+const radicaleCalendar = `<C:mkcalendar xmlns="DAV:" xmlns:C="urn:ietf:params:xml:ns:caldav"><set><prop><displayname>Büro</displayname>
+<calendar-color xmlns="http://apple.com/ns/ical/">#112233FF</calendar-color><C:calendar-description>Meetings</C:calendar-description>
+<C:supported-calendar-component-set><C:comp name="VEVENT"/><C:comp name="VTODO"/></C:supported-calendar-component-set></prop></set></C:mkcalendar>`
+
 // startRadicale runs Radicale with the files in deploy/radicale. Only the address and the paths are
 // overridden, and the trusted proxy is 127.0.0.4. It returns the path of the certificate.
 func startRadicale(t *testing.T, addr, socket string) string {
@@ -74,7 +78,7 @@ func TestRadicale(t *testing.T) {
 			t.Errorf("%s: wrong principal for %s:\n%s", service, user, out)
 		}
 	}
-	dav(t, 201, alice, "MKCALENDAR "+home+"calendar/")
+	dav(t, 201, alice, "MKCALENDAR "+home+"calendar/", "--data", radicaleCalendar)
 	dav(t, 201, alice, "MKCOL "+home+"contacts/", "--data", davAddressBook)
 	for _, item := range []struct{ path, content, want string }{{"calendar/one.ics", davEvent, "SUMMARY:Dentist"}, {"contacts/one.vcf", davCard, "FN:Carol Lee"}} {
 		dav(t, 201, alice, "PUT "+home+item.path, "--data-binary", item.content)
@@ -84,6 +88,27 @@ func TestRadicale(t *testing.T) {
 		dav(t, 403, "bob@example.org:bob", "GET "+home+item.path)
 	}
 	get := "GET " + home + "calendar/one.ics"
+
+	// The data can be moved and checked while clients are still sent to Radicale.
+	stored := filepath.Join(filepath.Dir(cert), "collections")
+	if _, err := n.Covey(t.Context(), "", "import", "radicale", stored); err != nil {
+		t.Fatal(err)
+	}
+	id := regexp.MustCompile(`/principals/(\d+)/`).FindStringSubmatch(dav(t, 207, alice, "PROPFIND "+web+"/dav/", "-H", "Depth: 0", "--data", davPrincipal))[1]
+	for kind, path := range map[string]string{"calendars": "/calendar/one.ics", "addressbooks": "/contacts/one.vcf"} {
+		want, err := os.ReadFile(stored + "/collection-root/alice@example.org" + path)
+		if got := dav(t, 200, alice, "GET "+web+"/dav/"+kind+"/"+id+path); err != nil || got != string(want)+"\n200" {
+			t.Errorf("%s: got %q, want %q, %v", path, got, want, err)
+		}
+	}
+	props := dav(t, 207, alice, "PROPFIND "+web+"/dav/calendars/"+id+"/calendar/", "-H", "Depth: 0", "--data",
+		`<propfind xmlns="DAV:" xmlns:C="urn:ietf:params:xml:ns:caldav"><prop><displayname/><calendar-color xmlns="http://apple.com/ns/ical/"/>
+		<C:calendar-description/><C:supported-calendar-component-set/></prop></propfind>`)
+	for text, want := range map[string]bool{"Büro": true, "#112233FF": true, "Meetings": true, "VTODO": true, "VJOURNAL": false} {
+		if strings.Contains(props, text) != want {
+			t.Errorf("want %q to be present: %v, in\n%s", text, want, props)
+		}
+	}
 
 	// Covey sees the client's address, which only a trusted proxy can override.
 	dav(t, 200, alice, get, "--interface", "127.0.0.3", "-H", "X-Forwarded-For: 192.0.2.1")

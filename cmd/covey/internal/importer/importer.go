@@ -104,11 +104,17 @@ func (r *run) runOne(ctx context.Context, job Job) Result {
 // maxWarnings limits the warnings that one account's source adds to its report.
 const maxWarnings = 1000
 
-func (r *run) importAccount(ctx context.Context, job Job, result *Result) error {
-	user, err := ops.UserShow.Call(ctx, r.Admin, admin.Name{Name: job.Address})
+func findUser(ctx context.Context, client *admin.Client, address string) (admin.User, error) {
+	user, err := ops.UserShow.Call(ctx, client, admin.Name{Name: address})
 	if admin.NotFound(err) { // the report already names the address
-		return errors.New("unknown account; create the account first, with `covey user add` or `covey user import`")
-	} else if err != nil {
+		err = errors.New("unknown account; create the account first, with `covey user add` or `covey user import`")
+	}
+	return user, err
+}
+
+func (r *run) importAccount(ctx context.Context, job Job, result *Result) error {
+	user, err := findUser(ctx, r.Admin, job.Address)
+	if err != nil {
 		return err
 	}
 	to := migrate.Destination{Client: r.transfer, Account: transfer.Account{ID: user.ID, Shard: user.Shard}}

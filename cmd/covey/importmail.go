@@ -25,7 +25,7 @@ type importCmd struct {
 	Mbox    importMboxCmd    `cmd:"" help:"Import an mbox file or a directory of them, including Thunderbird's folders and Google Takeout."`
 	IMAP    importIMAPCmd    `cmd:"" name:"imap" help:"Import from an IMAP server."`
 
-	Calendars importCalendarsCmd `cmd:"" aliases:"contacts" help:"Import calendars and contacts from .ics, .vcf and .zip files."`
+	Calendars importCalendarsCmd `cmd:"" help:"Import calendars and contacts from .ics, .vcf and .zip files."`
 	Radicale  importRadicaleCmd  `cmd:"" help:"Import the calendars and contacts of all users of Radicale."`
 }
 

@@ -49,7 +49,7 @@ func TestImportAndExportCalendars(t *testing.T) {
 	for _, from := range [][]string{{"maildir", data}, {"mbox", "--data", crashedCopy(t, dir)}, {"mbox", data, "--from", repository, "--key-file", key}} {
 		out := t.TempDir()
 		wantText(t, ok(t, "", append([]string{"export", "al@example.org", out, "--format"}, from...)...), `1 item of calendar "Work"`)
-		got := decoded[objectImportSummary](t, "bo@example.org "+out, "import", "contacts", "--list=-", data).Accounts[0]
+		got := decoded[objectImportSummary](t, "bo@example.org "+out, "import", "calendars", "--list=-", data).Accounts[0]
 		if c := got.Collections; len(c) != 2 || c[0].Name != "w" || c[0].Imported+c[0].Present != 1 || len(got.Ignored) > 0 {
 			t.Errorf("%v: %+v", from, got)
 		}

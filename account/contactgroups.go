@@ -23,7 +23,11 @@ func (b *AddressBooks) Members(ctx context.Context, name string) ([]ContactSumma
 	matches := func(s string) bool { return strings.EqualFold(textclean.LineChars(s, addrlist.MaxName), name) }
 	x := expansion{books: books, seen: make(map[string]bool)}
 	err = eachEntry(ctx, books, func(book *collection.Collection, e *collection.Entry) error {
-		if e.Type == collection.Group && matches(e.Person.Name) || slices.ContainsFunc(e.Person.Categories, matches) {
+		categories, err := book.Categories(ctx, e)
+		if err != nil && !isGone(err) {
+			return err
+		}
+		if e.Type == collection.Group && matches(e.Person.Name) || slices.ContainsFunc(categories, matches) {
 			x.add(book, e)
 		}
 		return nil

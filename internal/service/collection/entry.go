@@ -67,6 +67,9 @@ type Entry struct {
 type Person struct {
 	Name                  string
 	Addresses, Categories []string
+
+	// Partial means that not all of them fit in the index. See Collection.Categories.
+	Partial bool
 }
 
 // An Object is an entry with its content.
@@ -138,7 +141,7 @@ func (e *Entry) describeCard(data []byte) error {
 	}
 	e.uid = digestOf([]byte(info.UID))
 	const maxName = 200
-	e.Person = &Person{textclean.Truncate(info.Name, maxName), info.Addresses, info.Categories}
+	e.Person = &Person{Name: textclean.Truncate(info.Name, maxName), Addresses: info.Addresses, Categories: info.Categories}
 	return nil
 }
 
@@ -164,21 +167,36 @@ func (e *Entry) newObject(key Key) *storage.NewObject {
 }
 
 // appendTo appends as much of p as fits in a prefix. That is about 30 addresses and groups.
+// An empty last category marks it as partial.
 func (p *Person) appendTo(b []byte) []byte {
-	const countBytes = 4
+	const overhead = 5 // two counts and the mark
 	b = wire.AppendBytes(b, p.Name)
-	space := storage.MaxPrefix - len(b) - countBytes
-	for _, list := range [][]string{p.Addresses, p.Categories} {
-		var kept []string
+	space := storage.MaxPrefix - len(b) - overhead
+	take := func(list []string) (kept []string) {
 		for _, s := range list {
 			if size := len(s) + 2; size <= space {
 				kept = append(kept, s)
 				space -= size
 			}
 		}
-		b = wire.AppendStrings(b, kept)
+		return kept
 	}
-	return b
+	addresses := take(p.Addresses)
+	categories := take(p.Categories)
+	if p.Partial || len(addresses) < len(p.Addresses) || len(categories) < len(p.Categories) {
+		categories = append(categories, "")
+	}
+	return wire.AppendStrings(wire.AppendStrings(b, addresses), categories)
+}
+
+// newPerson interprets what appendTo has stored.
+func newPerson(name string, addresses, categories []string) *Person {
+	p := &Person{Name: name, Addresses: addresses, Categories: categories}
+	if mark := slices.Index(categories, ""); mark >= 0 {
+		p.Categories = categories[:mark]
+		p.Partial = true
+	}
+	return p
 }
 
 func decodeEntry(m *storage.Message) (Key, *Entry, error) {
@@ -201,7 +219,7 @@ func decodeEntry(m *storage.Message) (Key, *Entry, error) {
 	case Event, Task, Journal:
 		e.first, e.last = r.Int(), r.Int()
 	case Contact, Group:
-		e.Person = &Person{r.String(), r.Strings(), r.Strings()}
+		e.Person = newPerson(r.String(), r.Strings(), r.Strings())
 	default:
 		r.Fail("unknown type of an object")
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/vcard"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -84,6 +85,20 @@ func (c *Collection) lookup(ctx context.Context, find func(*contents) *Entry) (e
 func (c *Collection) HasAddress(ctx context.Context, address string) (found bool, err error) {
 	err = c.inspect(ctx, func(x *contents) { found = x.addresses[strings.ToLower(address)] > 0 })
 	return found, err
+}
+
+// Categories returns all categories of a contact or group. It reads the card if the index lacks some, and
+// then has the errors of Read.
+func (c *Collection) Categories(ctx context.Context, e *Entry) ([]string, error) {
+	if !e.Person.Partial {
+		return e.Person.Categories, nil
+	}
+	o, err := c.Read(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	info, err := vcard.Describe(o.Data)
+	return info.Categories, err
 }
 
 // Read returns an object with its content. If it has changed since e was listed, the result may be a

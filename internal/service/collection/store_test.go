@@ -165,6 +165,10 @@ func TestSyncFollowsRandomChanges(t *testing.T) {
 			delete(want, name)
 		case n < 13 && name != other:
 			_, err := h.Move(ctx, Move{From: homeKey, To: homeKey, FromName: name, ToName: other})
+			if want[other] != "" { // it has another UID
+				h.want(err, covey.Exists)
+				continue
+			}
 			h.want(err, nil)
 			want[other], uids[other] = want[name], uids[name]
 			delete(want, name)
@@ -296,4 +300,25 @@ func FuzzDecodeEntry(f *testing.F) {
 			t.Errorf("%+v became %+v, %v", e, same, err)
 		}
 	})
+}
+
+func TestCategoriesBeyondThePrefix(t *testing.T) {
+	h, ctx := newHarness(t, 0), t.Context()
+	for _, count := range []int{1, 300} {
+		name := strconv.Itoa(count)
+		card := "BEGIN:VCARD\nVERSION:3.0\nFN:Ann\nUID:" + name + "\n"
+		for i := range count {
+			card += fmt.Sprintf("CATEGORIES:Team %d\n", i)
+		}
+		_, err := h.Put(ctx, Put{Key: bookKey, Name: "a longer name", Data: []byte(card + "END:VCARD\n")})
+		h.want(err, nil)
+		_, err = h.Move(ctx, Move{From: bookKey, To: bookKey, FromName: "a longer name", ToName: name})
+		h.want(err, nil)
+		o, err := h.Get(ctx, bookKey, name)
+		h.want(err, nil)
+		got, err := h.open(bookKey).Categories(ctx, o.Entry)
+		if err != nil || len(got) != count || o.Person.Partial != (count > 1) {
+			t.Errorf("got %d of %d categories, partial %v, error %v", len(got), count, o.Person.Partial, err)
+		}
+	}
 }

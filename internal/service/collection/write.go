@@ -181,6 +181,9 @@ func (s *Store) Move(ctx context.Context, m Move) (Written, error) {
 		case target.sameUID != nil && !renames && (from == to || target.sameUID != target.sameName):
 			return nil, &UIDConflict{target.sameUID.Name}
 		}
+		if target.sameName.live() && target.sameName.uid != e.uid { // RFC 4791 section 5.3.2.1
+			return nil, &UIDConflict{m.ToName}
+		}
 		target.edit.Retain = true
 		w := &write{edits: []storage.CollectionEdit{target.edit}, charge: m.Copy}
 		if !m.Copy {

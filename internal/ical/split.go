@@ -27,10 +27,22 @@ type File struct {
 	MoreProblems int       // the number of others
 	Skipped      int       // the number of entries that were left out, listed or not
 
+	zone   zoneKey  // from X-WR-TIMEZONE
 	groups []*group // in the order of the file
 	byUID  map[string]*group
 	pieces map[pieceKey]*piece
 	zones  map[zoneKey]string // encoded
+}
+
+// TimeZone returns the zone that X-WR-TIMEZONE names, as input for ParseTimeZone, or "" unless the file
+// defines it. Entries are not converted to it, because their floating times may be meant to float.
+func (f *File) TimeZone() string {
+	const maxBytes = 32 << 10 // it must fit in the properties of a calendar
+	definition := f.zones[f.zone]
+	if definition == "" || len(definition) > maxBytes {
+		return ""
+	}
+	return strings.TrimSuffix(NewCalendar().text(), calendarEnd) + definition + calendarEnd
 }
 
 // A Problem names something that was left out or changed.
@@ -165,6 +177,8 @@ func (s *splitter) readHeader(l *Line) {
 		f.Description = cmp.Or(f.Description, textclean.Truncate(l.Text(), MaxValue))
 	case "X-APPLE-CALENDAR-COLOR", "X-OUTLOOK-COLOR", "COLOR":
 		f.Color = cmp.Or(f.Color, colorPattern.FindString(keyword(l.value)))
+	case "X-WR-TIMEZONE":
+		f.zone = cmp.Or(f.zone, zoneKey{s.header, Text(l.value)})
 	case "TZ":
 		s.note("left out the vCalendar time zone; local times are kept as written")
 	case "BEGIN":

@@ -173,3 +173,13 @@ func FuzzSplit(f *testing.F) {
 		}
 	})
 }
+
+func TestZoneOfFile(t *testing.T) {
+	for header, want := range map[string]int64{"X-WR-TIMEZONE:Office": hour, "X-WR-TIMEZONE:Other": 0, "": 0} {
+		f, _ := split(t, calendar(header, europe("Office"), event(noon)))
+		zone, _ := ParseTimeZone([]byte(f.TimeZone()))
+		if got := zone.wall(0); got != want {
+			t.Errorf("%q: got offset %d, want %d", header, got, want)
+		}
+	}
+}

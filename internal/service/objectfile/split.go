@@ -41,7 +41,7 @@ func (im *importer) splitCalendar(ctx context.Context, f file, d description, na
 		return nil
 	}
 	if d.Name == "" {
-		d.Properties = collection.Properties{Title: strings.Clone(cal.Name), Description: cal.Description, Color: cal.Color}
+		d.Properties = collection.Properties{Title: strings.Clone(cal.Name), Description: cal.Description, Color: cal.Color, TimeZone: cal.TimeZone()}
 	}
 	if err := im.open(ctx, d); err != nil {
 		return im.settle(f, "", err)

@@ -47,7 +47,7 @@ func (im *importer) open(ctx context.Context, source description) error {
 	case im.Into.Kind != 0:
 		return errKind
 	case im.Title != "":
-		d = description{kind: d.kind, Properties: collection.Properties{Title: im.Title, Color: d.Color}}
+		d = description{kind: d.kind, Properties: collection.Properties{Title: im.Title, Color: d.Color, TimeZone: d.TimeZone}}
 	}
 	key, err := im.keyFor(ctx, d)
 	if err != nil {

@@ -36,6 +36,12 @@ func (t *Timeline) PropertyInRange(c *Component, l *Line, r Range) bool {
 	return t.steps.exhausted()
 }
 
+// ImpliesEnd reports whether name is the DTEND or DUE that c expresses as a DURATION. A time range applies
+// to it all the same (RFC 4791 section 9.9), and PropertyInRange needs only a line with the name.
+func (c *Component) ImpliesEnd(name string) bool {
+	return name == endName(c) && c.Line(name) == nil && c.Line("DTSTART") != nil && c.Line("DURATION") != nil
+}
+
 // matches reports whether an occurrence near s passes a test, or the budget runs out.
 func (t *Timeline) matches(e *entry, s span, test func(occurrence) bool) bool {
 	for o := range t.occurrences(e, s) {

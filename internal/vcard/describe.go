@@ -28,7 +28,7 @@ func Describe(data []byte) (Info, error) {
 		return Info{}, err
 	case len(c.All("UID")) > 1:
 		return Info{}, syntaxError("the vCard has more than one UID")
-	case c.index("FN") < 0 && c.Text("VERSION") != "2.1":
+	case c.index("FN") < 0 && c.Text("VERSION") == "3.0": // 4.0 requires it too, but Thunderbird omits an empty one
 		return Info{}, syntaxError("the vCard has no name (FN)")
 	}
 	return c.Info(), nil

@@ -44,26 +44,37 @@ func matchCard(f *filter, card *vcard.Card) bool {
 }
 
 // addressView parses an address-data element (RFC 6352 section 10.4).
-func addressView(e *element) (view, error) {
-	if e.child("CR:prop") == nil {
-		return nil, nil
+func addressView(q *request, e *element) view {
+	version := e.attr("version")
+	downgrade := version == "3.0" || version == "" && needsVersion3(q)
+	partial := e.child("CR:prop") != nil
+	if !downgrade && !partial {
+		return nil
 	}
 	return func(q *request, r *resource) ([]byte, error) {
 		card, err := parseObject(q, r, vcard.Parse)
 		if err != nil {
 			return nil, err
 		}
-		var kept []vcard.Property
-		for _, p := range card.Properties {
-			prop := cmp.Or(childNamed(e, "CR:prop", p.Name), childNamed(e, "CR:prop", p.Group+"."+p.Name))
-			if prop.attr("novalue") == "yes" {
-				p = p.WithValue("")
-			}
-			if prop != nil || p.Name == "VERSION" { // parsers need the version to read the rest
-				kept = append(kept, p)
-			}
+		if downgrade {
+			card.Downgrade()
 		}
-		card.Properties = kept
+		if partial {
+			card.Properties = selectProperties(card, e)
+		}
 		return card.Encode(), nil
-	}, nil
+	}
+}
+
+func selectProperties(card *vcard.Card, e *element) (kept []vcard.Property) {
+	for _, p := range card.Properties {
+		prop := cmp.Or(childNamed(e, "CR:prop", p.Name), childNamed(e, "CR:prop", p.Group+"."+p.Name))
+		if prop.attr("novalue") == "yes" {
+			p = p.WithValue("")
+		}
+		if prop != nil || p.Name == "VERSION" { // parsers need the version to read the rest
+			kept = append(kept, p)
+		}
+	}
+	return kept
 }

@@ -103,7 +103,11 @@ func matchEntry(f *filter, e *collection.Entry) (found, certain bool) {
 // testComponent returns the results of a comp-filter's tests.
 func testComponent(f *filter, c *ical.Component, t *ical.Timeline) (results []bool) {
 	for _, p := range f.props {
-		results = append(results, matchesAny(p, c.All(p.name), func(l *ical.Line) []bool {
+		lines := c.All(p.name)
+		if p.period != nil && c.ImpliesEnd(p.name) {
+			lines = slices.Values([]*ical.Line{{Name: p.name}})
+		}
+		results = append(results, matchesAny(p, lines, func(l *ical.Line) []bool {
 			passed := p.testProperty([]string{l.Text()}, l.Params)
 			if p.period != nil {
 				passed = append(passed, t.PropertyInRange(c, l, *p.period))

@@ -12,6 +12,15 @@ import (
 
 var errResourceType = violates("D:valid-resourcetype", "a home can hold only calendars, or only address books")
 
+// serveMkcalendar has status 403 for a URL that is in use, where MKCOL has 405 (RFC 4791 section 1.3).
+func serveMkcalendar(q *request) error {
+	err := serveMkcol(q)
+	if errors.Is(err, collection.ErrExists) {
+		return violates("D:resource-must-be-null", "the URL is in use")
+	}
+	return err
+}
+
 // serveMkcol serves MKCALENDAR and extended MKCOL (RFC 5689).
 func serveMkcol(q *request) error {
 	if err := checkVacant(q); err != nil {
@@ -39,15 +48,7 @@ func serveMkcol(q *request) error {
 	changes.creating = true
 	p := collection.Properties{Other: map[string]string{}}
 	if changes.apply(q.target, &p) != nil {
-		if q.Method == "MKCOL" {
-			q.out.beginXML(http.StatusForbidden, "D:mkcol-response")
-		} else if invalid := changes.failures["C:calendar-timezone"]; invalid != nil {
-			return invalid // a precondition of the method itself
-		} else {
-			q.out.beginXML(http.StatusForbidden, "C:mkcalendar-response")
-		}
-		changes.print(q.out)
-		return nil
+		return sendNotCreated(q, changes)
 	}
 	owner, err := q.open(q.target)
 	if err != nil {
@@ -55,6 +56,20 @@ func serveMkcol(q *request) error {
 	}
 	q.out.status = http.StatusCreated
 	return owner.store.Create(q.Context(), q.target.key(), p)
+}
+
+// sendNotCreated lists the properties that failed (RFC 5689 section 3, RFC 4791 section 5.3.1.1).
+func sendNotCreated(q *request, changes *patch) error {
+	if q.Method == "MKCOL" {
+		q.out.beginXML(http.StatusForbidden, "D:mkcol-response")
+		changes.print(q.out)
+		return nil
+	}
+	if invalid := changes.failures["C:calendar-timezone"]; invalid != nil {
+		return invalid // a precondition of the method itself
+	}
+	changes.sendMultistatus(q)
+	return nil
 }
 
 // checkVacant checks that a collection can be created at the target.
@@ -74,9 +89,13 @@ func checkVacant(q *request) error {
 	case at.object != "" && errors.Is(err, collection.ErrNoCollection):
 		return errNoParent
 	case kind == calendars, kind == addressBooks:
-		return violates(kind.resourceType+"-collection-location-ok", "the collection must be directly inside its home")
+		return kind.misplaced()
 	}
 	return reject(http.StatusForbidden, "no collection can be created here")
+}
+
+func (t *tree) misplaced() *rejection {
+	return violates(t.resourceType+"-collection-location-ok", "the collection must be directly inside its home")
 }
 
 func deleteCollection(q *request) error {

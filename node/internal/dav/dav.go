@@ -99,7 +99,7 @@ var methods = map[string]method{
 	"COPY":            {anyLevel, serveMove},
 	"MOVE":            {anyLevel, serveMove},
 	"MKCOL":           {anyLevel, serveMkcol},
-	"MKCALENDAR":      {anyLevel, serveMkcol},
+	"MKCALENDAR":      {anyLevel, serveMkcalendar},
 	"PROPFIND":        {anyLevel, servePropfind},
 	"PROPPATCH":       {anyLevel, serveProppatch},
 	"REPORT":          {anyLevel, serveReport},

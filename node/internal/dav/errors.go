@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ical"
@@ -42,7 +43,8 @@ func (r *rejection) send(w http.ResponseWriter) {
 	}
 	w.Header().Set("Content-Type", xmlType)
 	w.WriteHeader(r.status)
-	reason := tag("D:responsedescription", escape(r.reason))
+	// The reason is a comment, because every child element counts as a condition (RFC 4918 section 14.5).
+	reason := "<!-- " + strings.ReplaceAll(escape(r.reason), "--", "- - ") + " -->"
 	_, _ = io.WriteString(w, openDocument("D:error")+r.condition+reason+"</D:error>\n") // the client may be gone
 }
 

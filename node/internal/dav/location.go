@@ -1,6 +1,7 @@
 package dav
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strconv"
@@ -166,6 +167,23 @@ func (l location) parent() location { return l.tree.of(l.account).child(l.collec
 func (l location) is(levels level) bool { return l.level&levels != 0 }
 
 func (l location) key() collection.Key { return collection.Key{Kind: l.tree.kind, Name: l.collection} }
+
+// Apple's apps store the user's own card and default alarms as dead properties of a home. These are
+// kept with those of its default collection, which cannot be deleted, under keys with this prefix.
+const homePrefix = "home"
+
+// propertyHolder returns the collection that stores the properties of a home or collection.
+func (l location) propertyHolder() collection.Key {
+	return collection.Key{Kind: l.tree.kind, Name: cmp.Or(l.collection, collection.DefaultName)}
+}
+
+// propertyKey returns the key of a property in the holder's Properties.Other.
+func (l location) propertyKey(name string) string {
+	if l.is(atHome) {
+		return homePrefix + storedName(name)
+	}
+	return storedName(name)
+}
 
 func (l location) path() string {
 	path := Path

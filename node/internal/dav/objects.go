@@ -76,6 +76,7 @@ func servePut(q *request) error {
 	if err := q.memory.borrow(q.Context(), parseMemory(data)); err != nil {
 		return err
 	}
+	repaired := repairFolds(data)
 	g := guard{q: q}
 	written, err := owner.store.Put(q.Context(), collection.Put{Key: at.key(), Name: at.object, Data: data, If: g.holds})
 	if errors.Is(err, collection.ErrNoCollection) {
@@ -84,7 +85,9 @@ func servePut(q *request) error {
 	if err != nil {
 		return sendConflict(q, cmp.Or(g.err, err))
 	}
-	q.out.Header().Set("ETag", `"`+written.ETag+`"`)
+	if !repaired { // otherwise the client does not have these bytes (RFC 4791 section 5.3.4)
+		q.out.Header().Set("ETag", `"`+written.ETag+`"`)
+	}
 	q.out.status = statusOf(written)
 	if q.honor("return=representation") {
 		if !written.Created {
@@ -187,6 +190,8 @@ func destination(q *request) (location, error) {
 	case header == "":
 		err = badRequest("the Destination header is missing")
 	case err != nil:
+	case q.target.is(atCollection) && (!to.is(atCollection) || to.tree != q.target.tree):
+		err = q.target.tree.misplaced()
 	case !q.target.is(atObject):
 		err = reject(http.StatusForbidden, "a collection cannot be moved or copied")
 	case to.is(nowhere):

@@ -151,3 +151,33 @@ func TestOversizedBodyIsDrained(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorHasOnlyItsCondition(t *testing.T) {
+	f := newFixture(t)
+	const work = home + "work/"
+	f.do("MKCALENDAR "+work, "").want(201)
+	f.put(cal+"a", event("a"))
+	f.put(work+"b", event("b"))
+	for _, c := range []struct {
+		line, body, to string
+		status         int
+		condition      string
+	}{
+		{"PUT " + cal + "a", event("b"), "", 409, "C:no-uid-conflict"},
+		{"MOVE " + cal + "a", "", work + "b", 409, "C:no-uid-conflict"},
+		{"COPY " + cal + "a", "", work + "b", 409, "C:no-uid-conflict"},
+		{"MOVE " + work, "", cal + "work/", 403, "C:calendar-collection-location-ok"},
+		{"COPY " + book, "", home + "new/", 403, "CR:addressbook-collection-location-ok"},
+		{"PUT " + cal + "c", event("c", "RRULE:---><a/>----"), "", 403, "C:valid-calendar-data"},
+		{"PUT " + cal + "c", entry("VFREEBUSY", "c"), "", 403, "C:supported-calendar-component"},
+		{"PUT " + book + "c", card("", "FN:A"), "", 403, "CR:valid-address-data"},
+		{"MKCOL " + work, "", "", 405, "D:resource-must-be-null"},
+		{"MKCALENDAR " + cal + "a", "", "", 403, "D:resource-must-be-null"},
+		{"MKCALENDAR " + home + "new", document("C:mkcalendar", set(tag("C:calendar-timezone", "x"))), "", 403, "C:valid-calendar-data"},
+	} {
+		got := f.do(c.line, c.body, "Destination: "+c.to).want(c.status)
+		if len(got.root.elements()) != 1 || got.root.child(c.condition) == nil {
+			t.Errorf("%s: got %s, want only %s", c.line, got.body, c.condition)
+		}
+	}
+}

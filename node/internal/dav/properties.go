@@ -92,8 +92,8 @@ var liveProperties = map[string]property{
 	"C:max-resource-size":                {scope: onCalendar, get: fixed(strconv.Itoa(collection.MaxObjectSize))},
 	"C:supported-collation-set":          {scope: inCalendars, get: supportedCollations},
 
-	// RFC 6352. Version 4.0 is accepted but not advertised: cards are not converted, and clients that see
-	// it write photos and groups in a form that clients for 3.0 cannot read.
+	// RFC 6352. Version 4.0 is accepted but not advertised: clients that see it write photos and groups
+	// in a form that clients for 3.0 cannot read, and not all of those ask for a conversion.
 	"CR:addressbook-home-set":    {scope: scope{levels: atRoot | atPrincipal}, link: ownerIn(addressBooks)},
 	"CR:addressbook-description": {scope: onAddressBook, field: descriptionField},
 	"CR:supported-address-data":  {scope: onAddressBook, get: fixed(`<CR:address-data-type content-type="text/vcard" version="3.0"/>`)},

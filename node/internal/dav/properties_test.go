@@ -63,13 +63,13 @@ func TestProppatch(t *testing.T) {
 	}
 	f.patch(cal, set("<bare>w</bare>")+tag("D:remove", tag("D:prop", names))).want(207, "200 OK")
 	f.find(cal, names, "Brief: t").want(207, "!bare", "!FF0000", "!&amp;")
-	f.patch(home, set("<bare/>")).want(207, "403 Forbidden")
+	f.patch(self, set("<bare/>")).want(207, "403 Forbidden")
 }
 
 func TestCollections(t *testing.T) {
 	f := newFixture(t)
 	const tasks = home + "tasks/"
-	f.do("MKCALENDAR "+tasks, document("C:mkcalendar", set("<D:getetag/><D:displayname/>"))).want(403, "424 Failed")
+	f.do("MKCALENDAR "+tasks, document("C:mkcalendar", set("<D:getetag/><D:displayname/>"))).want(207, "424 Failed")
 	f.do("MKCOL "+tasks, "text").want(415)
 	f.do("MKCOL "+tasks, "").want(403, "valid-resourcetype")
 	newBook := document("D:mkcol", set("<D:resourcetype><D:collection/><CR:addressbook/></D:resourcetype>"))
@@ -77,7 +77,7 @@ func TestCollections(t *testing.T) {
 	f.do("MKCOL /dav/addressbooks/ID/b/", newBook).want(201)
 	f.do("MKCALENDAR "+tasks+"inner/", "").want(409)
 	f.do("MKCALENDAR "+tasks, document("C:mkcalendar", set(tag("C:supported-calendar-component-set", `<C:comp name="VTODO"/>`)))).want(201)
-	f.do("MKCALENDAR "+tasks, "").want(405, "resource-must-be-null")
+	f.do("MKCALENDAR "+tasks, "").want(403, "resource-must-be-null")
 	f.do("MKCALENDAR "+tasks+"inner/", "").want(403, "C:calendar-collection-location-ok")
 	f.find(tasks, "<C:supported-calendar-component-set/>").want(207, "VTODO", "!VEVENT")
 	f.do("PUT "+tasks+"a", event("a")).want(403, "C:supported-calendar-component")
@@ -86,4 +86,19 @@ func TestCollections(t *testing.T) {
 	f.find(tasks, "").want(404)
 	f.do("DELETE "+cal, "").want(403)
 	f.do("DELETE "+home, "").want(403)
+}
+
+func TestHomeProperties(t *testing.T) {
+	f := newFixture(t)
+	for path, name := range map[string]string{home: "C:default-alarm-vevent-date", "/dav/addressbooks/ID/": "CS:me-card"} {
+		inner := path + "default/"
+		f.patch(path, set(tag(name, "outer"))).want(207, "200 OK")
+		f.patch(inner, set(tag(name, "inner")+tag("D:displayname", "inner"))).want(207, "200 OK")
+		f.patch(path, set(tag("D:displayname", "outer"))).want(207, "403 Forbidden")
+		f.do("PROPFIND "+path, "", "Depth: 0").want(207, "outer", "!inner")
+		f.do("PROPFIND "+inner, "", "Depth: 0").want(207, "inner", "!outer")
+		f.patch(path, tag("D:remove", tag("D:prop", tag(name, "")))).want(207, "200 OK")
+		f.find(path, tag(name, "")).want(207, "404 Not")
+		f.find(inner, tag(name, "")).want(207, "inner")
+	}
 }

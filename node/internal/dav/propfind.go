@@ -51,7 +51,7 @@ func parseSelection(q *request, body *element) (*selection, error) {
 		case calendars.dataName:
 			s.views[calendars], err = parseView(e, calendars, calendarView)
 		case addressBooks.dataName:
-			s.views[addressBooks], err = parseView(e, addressBooks, addressView)
+			s.views[addressBooks], err = parseView(e, addressBooks, func(e *element) (view, error) { return addressView(q, e), nil })
 		}
 		if err != nil {
 			return nil, err
@@ -87,7 +87,7 @@ func (s *selection) namesFor(q *request, r *resource) ([]string, error) {
 			result.add(name)
 		}
 	}
-	if !r.is(atCollection) {
+	if !onContainer.has(r.location) {
 		return result.names, nil
 	}
 	stored, err := q.properties(r)
@@ -98,7 +98,8 @@ func (s *selection) namesFor(q *request, r *resource) ([]string, error) {
 		return nil, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(stored.Other)) {
-		if name := nameOf(splitName(key)); !liveProperties[name].has(r.location) {
+		name := nameOf(splitName(strings.TrimPrefix(key, homePrefix)))
+		if key == r.propertyKey(name) && !liveProperties[name].has(r.location) {
 			result.add(name)
 		}
 	}
@@ -117,7 +118,8 @@ func (s *selection) valueOf(q *request, r *resource, name string) (v value, err 
 	v.name = name
 	p := liveProperties[name]
 	applies := p.has(r.location)
-	if r.is(atCollection) && (!applies || p.field != nil) {
+	dead := !applies && onContainer.has(r.location)
+	if dead || r.is(atCollection) && p.field != nil {
 		v.element, err = storedProperty(q, r, name)
 		if !errors.Is(err, errAbsent) {
 			return v, err
@@ -143,13 +145,13 @@ func (s *selection) valueOf(q *request, r *resource, name string) (v value, err 
 	return v, err
 }
 
-// storedProperty returns the element of a collection's dead or writable property.
+// storedProperty returns the element of a dead or writable property.
 func storedProperty(q *request, r *resource, name string) (string, error) {
 	stored, err := q.properties(r)
 	if err != nil {
 		return "", err
 	}
-	original := stored.Other[storedName(name)]
+	original := stored.Other[r.propertyKey(name)]
 	if p := liveProperties[name]; p.has(r.location) {
 		text := escape(*p.field(stored))
 		if text == "" {

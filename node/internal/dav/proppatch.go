@@ -67,7 +67,7 @@ func (p *patch) apply(at location, stored *collection.Properties) error {
 		if failure != nil {
 			p.failures[name] = failure
 		}
-		size += len(stored.Other[storedName(name)])
+		size += len(stored.Other[at.propertyKey(name)])
 		if size > collection.MaxPropertiesSize {
 			p.failures[name] = errPropertySize
 			break
@@ -87,14 +87,16 @@ func (p *patch) change(at location, stored *collection.Properties, name string) 
 		return live.initialize(at, stored, e)
 	case isLive && live.field == nil, slices.Contains(reservedProperties, name):
 		return errProtected
-	case !at.is(atCollection) && e == nil && !isLive:
+	case isLive && !at.is(atCollection):
+		return errProtected
+	case !onContainer.has(at) && e == nil:
 		return nil
-	case !at.is(atCollection):
-		return reject(http.StatusForbidden, "only calendars and address books store properties")
+	case !onContainer.has(at):
+		return reject(http.StatusForbidden, "only calendars, address books and their homes store properties")
 	case e != nil && len(e.content) > collection.MaxPropertiesSize:
 		return errPropertySize
 	}
-	delete(stored.Other, storedName(name))
+	delete(stored.Other, at.propertyKey(name))
 	if live.has(at) {
 		if failure := live.set(stored, e); failure != nil {
 			return failure
@@ -102,7 +104,7 @@ func (p *patch) change(at location, stored *collection.Properties, name string) 
 	}
 	// A field has no place for attributes such as xml:lang, so the element is kept too.
 	if e != nil && (!live.has(at) || len(e.attrs) > 0) {
-		stored.Other[storedName(name)] = e.encode(collection.MaxPropertiesSize)
+		stored.Other[at.propertyKey(name)] = e.encode(collection.MaxPropertiesSize)
 	}
 	return nil
 }
@@ -144,18 +146,22 @@ func serveProppatch(q *request) error {
 	if len(changes.failures) == 0 && q.honor("return=minimal") {
 		return nil
 	}
-	q.out.beginMultistatus()
-	q.out.print("<D:response>", href(r.path()))
-	changes.print(q.out)
-	q.out.print("</D:response>")
+	changes.sendMultistatus(q)
 	return nil
 }
 
+func (p *patch) sendMultistatus(q *request) {
+	q.out.beginMultistatus()
+	q.out.print("<D:response>", href(q.target.path()))
+	p.print(q.out)
+	q.out.print("</D:response>")
+}
+
 func (p *patch) store(q *request, r *resource) error {
-	if !r.is(atCollection) {
+	if !onContainer.has(r.location) {
 		return p.apply(r.location, new(collection.Properties))
 	}
-	err := r.owner.store.SetProperties(q.Context(), r.key(), func(stored *collection.Properties) error {
+	err := r.owner.store.SetProperties(q.Context(), r.propertyHolder(), func(stored *collection.Properties) error {
 		if _, err := q.resolveTarget(); err != nil { // again, now that no other change can intervene
 			return err
 		}

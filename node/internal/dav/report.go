@@ -170,7 +170,7 @@ func reportSync(q *request, r *resource, body *element) error {
 	}
 	changes, err := r.folder.Changes(q.Context(), token, max(limit, 0))
 	if err != nil {
-		return err
+		return syncFailure(q, err)
 	}
 	q.out.beginMultistatus()
 	for _, e := range changes.Entries {

@@ -28,7 +28,7 @@ type principal struct {
 type resource struct {
 	location
 	owner  *principal
-	folder *folder           // of a collection or an object
+	folder *folder           // of a collection or an object; see also request.properties
 	entry  *collection.Entry // of an object
 	data   []byte            // set by load
 }
@@ -174,8 +174,15 @@ func (q *request) load(r *resource) error {
 	return nil
 }
 
-// properties returns the stored properties of a collection, or of an object's collection.
+// properties returns the stored properties of a location's propertyHolder.
 func (q *request) properties(r *resource) (*collection.Properties, error) {
+	if r.folder == nil { // a home
+		holder, err := r.owner.store.Collection(q.Context(), r.propertyHolder())
+		if err != nil {
+			return nil, err
+		}
+		r.folder = &folder{Collection: holder}
+	}
 	if r.folder.properties == nil {
 		p, err := r.folder.Properties(q.Context())
 		if err != nil {

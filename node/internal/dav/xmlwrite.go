@@ -45,7 +45,7 @@ func splitName(name string) xml.Name {
 	return xml.Name{Local: name}
 }
 
-// storedName returns the key of a property in collection.Properties.Other.
+// storedName returns a name in the form "{namespace}name".
 func storedName(name string) string {
 	n := splitName(name)
 	return "{" + n.Space + "}" + n.Local

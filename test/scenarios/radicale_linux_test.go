@@ -94,19 +94,17 @@ func TestRadicale(t *testing.T) {
 	if _, err := n.Covey(t.Context(), "", "import", "radicale", stored); err != nil {
 		t.Fatal(err)
 	}
-	id := regexp.MustCompile(`/principals/(\d+)/`).FindStringSubmatch(dav(t, 207, alice, "PROPFIND "+web+"/dav/", "-H", "Depth: 0", "--data", davPrincipal))[1]
-	for kind, path := range map[string]string{"calendars": "/calendar/one.ics", "addressbooks": "/contacts/one.vcf"} {
-		want, err := os.ReadFile(stored + "/collection-root/alice@example.org" + path)
-		if got := dav(t, 200, alice, "GET "+web+"/dav/"+kind+"/"+id+path); err != nil || got != string(want)+"\n200" {
-			t.Errorf("%s: got %q, want %q, %v", path, got, want, err)
-		}
+	exported := t.TempDir()
+	if _, err := n.Covey(t.Context(), "", "export", "alice@example.org", exported); err != nil {
+		t.Fatal(err)
 	}
-	props := dav(t, 207, alice, "PROPFIND "+web+"/dav/calendars/"+id+"/calendar/", "-H", "Depth: 0", "--data",
-		`<propfind xmlns="DAV:" xmlns:C="urn:ietf:params:xml:ns:caldav"><prop><displayname/><calendar-color xmlns="http://apple.com/ns/ical/"/>
-		<C:calendar-description/><C:supported-calendar-component-set/></prop></propfind>`)
-	for text, want := range map[string]bool{"Büro": true, "#112233FF": true, "Meetings": true, "VTODO": true, "VJOURNAL": false} {
-		if strings.Contains(props, text) != want {
-			t.Errorf("want %q to be present: %v, in\n%s", text, want, props)
+	for name, pattern := range map[string]string{
+		"Büro.ics":            "SUMMARY:Dentist",
+		"Büro.ics.covey.json": `(?s)"calendar".*"Meetings".*"#112233FF".*"VEVENT",\s*"VTODO"`,
+		"contacts.vcf":        "FN:Carol Lee",
+	} {
+		if got, err := os.ReadFile(filepath.Join(exported, "calendars-and-contacts", name)); !regexp.MustCompile(pattern).Match(got) {
+			t.Errorf("%s: got %q, %v, want %s", name, got, err, pattern)
 		}
 	}
 

@@ -1,6 +1,7 @@
 package mailbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -79,15 +80,18 @@ func (o Objects) Retained(ctx context.Context, after uint64, limit int) ([]stora
 	return r.Retained(storage.RetainedQuery{Account: o.Account.id, After: after, Newest: true, Limit: limit, Kind: storage.RetainedObjects})
 }
 
-// Write completes and proposes a command of which Edits and Purge are set. If charge is set, the quota
-// applies. A command that stores nothing new but tombstones works on a full disk.
-func (o Objects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader, charge bool) error {
+// AccountQuota returns the quota in bytes, or 0 for no limit.
+func (o Objects) AccountQuota() int64 { return o.Account.quota }
+
+// Write sets the account, time and body of a command, and proposes it.
+// A command that stores nothing new but tombstones works on a full disk.
+func (o Objects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader) error {
 	a := o.Account
 	if a.readOnly {
 		return ErrReadOnly
 	}
 	if slices.ContainsFunc(cmd.Edits, needsDiskSpace) {
-		if err := a.Room(); err != nil {
+		if err := cmp.Or(a.Room(), a.checkDiskShare(0)); err != nil {
 			return err
 		}
 	}
@@ -100,12 +104,6 @@ func (o Objects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Re
 	}
 	cmd.Account, cmd.Time, cmd.Retain = a.id, a.s.cfg.Now(), a.retention()
 	cmd.Summary, cmd.Heading, cmd.Body = up.Summary().Encode(), up.Heading(), up.Body()
-	if charge {
-		cmd.Quota = a.quota
-		if err := a.checkDiskShare(cmd.Body.Size); err != nil {
-			return err
-		}
-	}
 	if err := a.propose(ctx, cmd); err != nil {
 		return err
 	}

@@ -40,14 +40,14 @@ func (k RetainedKind) includes(e *Retained) bool {
 // Collections returns an account's collections, sorted by name. Reader.Mailboxes leaves them out.
 func Collections(r Reader, account covey.AccountID) ([]Mailbox, error) {
 	if s, ok := r.(*shard); ok {
-		return s.collections(account)
+		return listCollections(s, account)
 	}
 	// Any other Reader lists them only for backups.
 	changes, err := r.AccountChanges(account, nil, 1)
 	return slices.DeleteFunc(changes.Mailboxes, func(mb Mailbox) bool { return mb.Use != Collection }), err
 }
 
-func (s *shard) collections(account covey.AccountID) (list []Mailbox, err error) {
+func listCollections(s *shard, account covey.AccountID) (list []Mailbox, err error) {
 	err = s.readAccount(account, func() error {
 		for _, mb := range s.m.t.mailboxes(account, "") {
 			if mb.Use == Collection {
@@ -69,16 +69,16 @@ func checkCollectionName(account covey.AccountID, name string) error {
 }
 
 // importCollection creates the collection of an ImportMailbox if it is missing.
-func (m *machine) importCollection(c *ImportMailbox, r *Result) error {
+func importCollection(m *machine, c *ImportMailbox, r *Result) error {
 	if err := checkCollectionName(c.Account, c.Name); err != nil {
 		return err
 	}
 	m.advanceClock(c.Time)
-	r.Mailbox = m.ensureCollection(c.Account, c.Name).public()
+	r.Mailbox = ensureCollection(m, c.Account, c.Name).public()
 	return nil
 }
 
-func (m *machine) ensureCollection(account covey.AccountID, name string) *mailbox {
+func ensureCollection(m *machine, account covey.AccountID, name string) *mailbox {
 	if mb := m.named(account, name); mb != nil {
 		return mb
 	}

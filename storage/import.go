@@ -13,7 +13,7 @@ func (m *machine) importMailbox(c *ImportMailbox, r *Result) error {
 	}
 	var err error
 	if c.Use == Collection {
-		err = m.importCollection(c, r)
+		err = importCollection(m, c, r)
 	} else {
 		err = m.create(&CreateMailbox{Account: c.Account, Name: c.Name, Use: c.Use, Time: c.Time, IfMissing: true, Most: c.Most}, r)
 	}

@@ -177,7 +177,7 @@ func (c *WriteObjects) checkEdit(m *machine, edit *CollectionEdit) (checkedEdit,
 }
 
 func (c *WriteObjects) edit(m *machine, e checkedEdit, r *Result) {
-	mb := m.ensureCollection(c.Account, e.Name)
+	mb := ensureCollection(m, c.Account, e.Name)
 	var k *retainer
 	if e.Retain {
 		c.Retain.Copies = true

@@ -72,18 +72,18 @@ func (o Objects) RetainedWithMail(ctx context.Context, after uint64) ([]storage.
 	return p.Items, err
 }
 
-// Write completes and proposes a command of which Edits and Purge are set. If charge is set, the quota
-// applies. After a change of leader, the command may conflict with its own first attempt.
-func (o Objects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader, charge bool) error {
+// AccountQuota returns the quota in bytes, or 0 for no limit.
+func (o Objects) AccountQuota() int64 { return o.Quota }
+
+// Write sets the account, time and body of a command, and proposes it.
+// After a change of leader, the command may conflict with its own first attempt.
+func (o Objects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader) error {
 	up, err := o.Client.Upload(ctx, o.Account.Shard, body)
 	if err != nil {
 		return err
 	}
 	cmd.Account, cmd.Time = o.Account.ID, time.Now()
 	cmd.Summary, cmd.Heading, cmd.Body = up.Summary, up.Heading, up.Body
-	if charge {
-		cmd.Quota = o.Quota
-	}
 	results, err := o.Client.ApplyIdempotent(ctx, o.Account.Shard, cmd)
 	if err != nil {
 		return err

@@ -98,6 +98,8 @@ func (*savedObjects) FirstUnseen(context.Context, covey.MailboxID) (covey.UID, e
 	return 0, errOnlySource
 }
 
-func (*savedObjects) Write(context.Context, storage.WriteObjects, io.Reader, bool) error {
+func (*savedObjects) Write(context.Context, storage.WriteObjects, io.Reader) error {
 	return errOnlySource
 }
+
+func (*savedObjects) AccountQuota() int64 { return 0 }

@@ -22,9 +22,9 @@ import (
 // retainingObjects keeps what is deleted, as a user's session does.
 type retainingObjects struct{ transfer.Objects }
 
-func (o retainingObjects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader, charge bool) error {
+func (o retainingObjects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader) error {
 	cmd.Retain.Time = time.Now()
-	return o.Objects.Write(ctx, cmd, body, charge)
+	return o.Objects.Write(ctx, cmd, body)
 }
 
 // storedObjects is valid until the account moves.

@@ -87,7 +87,8 @@ type Backend interface {
 	Messages(context.Context, covey.MailboxID, storage.UIDRange, func(*storage.Message) error) error
 	Body(context.Context, covey.BodyID) ([]byte, error)
 	Retained(ctx context.Context, after uint64, limit int) ([]storage.Retained, error)
-	Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader, charge bool) error
+	AccountQuota() int64
+	Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader) error
 }
 
 // A Service holds what the stores of one cluster share on a node. It is safe for concurrent use.

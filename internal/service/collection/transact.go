@@ -46,7 +46,11 @@ func (s *Store) transact(ctx context.Context, kind Kind, plan func([]*Collection
 			return err
 		}
 		body := io.MultiReader(strings.NewReader(bodyHeader), bytes.NewReader(w.data))
-		err = s.backend.Write(ctx, storage.WriteObjects{Edits: w.edits, Purge: w.purge}, body, w.charge)
+		cmd := storage.WriteObjects{Edits: w.edits, Purge: w.purge}
+		if w.charge {
+			cmd.Quota = s.backend.AccountQuota()
+		}
+		err = s.backend.Write(ctx, cmd, body)
 		if !errors.Is(err, covey.Conflict) {
 			return err
 		}

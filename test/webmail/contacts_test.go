@@ -17,7 +17,7 @@ func TestContactsAndGroups(t *testing.T) {
 	sees(t, ctx, text("Compose"))
 	open(t, ctx, base+"/contacts")
 	press(t, ctx, ".contact .main", "name", "Bob Stone", "addresses", "bob@a.example", "groups", "Choir")
-	sees(t, ctx, text("Bob Stone was saved"))
+	sees(t, ctx, text("Bob Stone was saved")+`&&document.readyState==="complete"`)
 	do(t, ctx, chromedp.Evaluate[chromedp.Void](`{
 		const canvas = document.createElement("canvas"), chosen = new DataTransfer();
 		canvas.getContext("2d").fillRect(0, 0, 300, 150);

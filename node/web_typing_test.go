@@ -202,7 +202,7 @@ func TestWebAddressBook(t *testing.T) {
 		"BEGIN:VCARD\r\nFN:Bob\r\nEMAIL:bob@example.org\r\nEND:VCARD\r\nBEGIN:VCARD\r\nFN:Plumber\r\nTEL:5\r\nEND:VCARD\r\n"
 	b.upload("/contacts/import", nil, "all.vcf", cards).expect(t, "2 contacts added, 1 updated.")
 	b.upload("/contacts/import", nil, "all.vcf", cards).expect(t, "0 contacts added. 3 already in your contacts.", "3 contacts")
-	out := b.get("/contacts/export").expect(t, "FN:Ann Smith\r\n", "EMAIL;TYPE=INTERNET:ann@home.example\r\n", "TEL:123\r\n", "FN:Bob\r\n")
+	out := b.get("/contacts/export").expect(t, "FN:Ann Smith\r\n", "EMAIL:ann@home.example\r\n", "TEL:123\r\n", "FN:Bob\r\n")
 	if !strings.HasPrefix(out.header.Get("Content-Disposition"), "attachment") {
 		t.Errorf("headers %v", out.header)
 	}

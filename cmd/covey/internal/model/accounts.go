@@ -27,7 +27,7 @@ func (w *world) addAccount(args []string) bool {
 		return false
 	}
 	u := call(w, ops.UserAdd, admin.UserRequest{Address: args[1], Hash: new(cheapHash(args[0]))})
-	p := &person{name: args[0], id: u.ID, shard: u.Shard, mail: make(mailbox)}
+	p := &person{name: args[0], id: u.ID, shard: u.Shard, mail: make(mailbox), objects: make(objects), followers: make(map[string]follower)}
 	w.people = append(w.people, p)
 	w.activate(p, args[1])
 	return true
@@ -136,6 +136,8 @@ func (w *world) purgeAccount(args []string) bool {
 	}
 	w.syncAliases()
 	w.deactivate(p, purged)
+	clear(p.objects)
+	p.expireTokens()
 	p.waiting = nil
 	return true
 }

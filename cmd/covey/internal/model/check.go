@@ -12,6 +12,11 @@ import (
 func (w *world) checkAll([]string) bool {
 	w.checkMailboxes()
 	w.checkLists()
+	if w.usesDAV {
+		for _, p := range w.people {
+			syncDevice(w, []string{p.name})
+		}
+	}
 	return true
 }
 
@@ -26,6 +31,9 @@ func (w *world) checkMailboxes() {
 func (w *world) checkMailbox(p *person) []stored {
 	if !p.readable() || w.degraded() || len(w.scheduled) > 0 {
 		return nil
+	}
+	if w.usesDAV {
+		openDevice(w, p.name) // compares events and contacts too
 	}
 	list := slices.DeleteFunc(w.read(p), func(s stored) bool {
 		return s.kind == quotaWarning || s.kind == holdNotice || w.isFarewell(p.name, s.item) // see notices

@@ -2,14 +2,16 @@
 //
 // A run starts an in-process cluster and performs a sequence of steps, such as "rename p1 ann@b.test"
 // or "receive m4 staff@a.test", through the command line, the admin socket, SMTP, submission,
-// ManageSieve and IMAP. It checks that:
+// ManageSieve, IMAP, CalDAV and CardDAV. It checks that:
 //
 //  1. no message, bounce or notice reaches a person whom it was not meant for;
 //  2. every acknowledged message is in a mailbox, queued, recoverable, bounced, or purged;
 //  3. repeating an undelete, restore or import changes nothing, and none of them makes duplicates;
 //  4. nothing new is sent or opened in the name of a disabled or removed account;
 //  5. every list pages to its end, with each row once;
-//  6. a full mailbox or a hold delays only its own mail, loses none, and its user is told.
+//  6. a full mailbox or a hold delays only its own mail, loses none, and its user is told;
+//  7. each event and contact has its last acknowledged content, stays with its person and is never mail;
+//  8. a device that follows sync tokens ends with the same objects as a listing.
 //
 // The model holds a lower and an upper bound for the copies of each message in each mailbox. The
 // bounds are equal where Covey's documentation leaves one outcome. They differ where it leaves

@@ -28,7 +28,7 @@ func newGenerator(seed uint64) *generator { return &generator{Rand: rand.New(ran
 func (g *generator) run(w *world) {
 	g.w = w
 	// A cluster of three costs several times as much as one node, so few seeds have one.
-	favored := pick(g, []theme{references, references, references, queues, queues, recovery, recovery, recovery, access, outages})
+	favored := pick(g, []theme{references, references, references, queues, queues, recovery, recovery, recovery, recovery | devices, recovery | devices, access, outages})
 	if favored == outages {
 		w.perform(step{"cluster", []string{"3", pick(g, []string{"1", "1", "3"})}})
 	}

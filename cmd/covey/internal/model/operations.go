@@ -24,6 +24,7 @@ const (
 	recovery                     // mail that is deleted and comes back
 	access                       // logins, shares and roles
 	outages                      // nodes that are down
+	devices                      // events and contacts
 )
 
 // A pace says when an operation can run.
@@ -90,6 +91,13 @@ func operations() []operation {
 		{"snooze", 2, recovery, needsShards, params{aPerson, anOwnMessage}, (*world).snooze},
 		{"wake", 2, recovery, needsShards, params{aPerson}, (*world).wake},
 		{"delete", 3, recovery, needsShards, params{aPerson, anOwnMessage, oneOf("directly", "through-trash")}, (*world).deleteMessage},
+
+		{"put", 6, devices, needsShards, params{aPerson, aCollection, anObject}, putObject},
+		{"put-stale", 2, devices, needsShards, params{aPerson, aCollection, anOwnObject}, putStale},
+		{"delete-object", 5, devices, needsShards, params{aPerson, aCollection, anOwnObject}, deleteObject},
+		{"move-event", 3, devices, needsShards, params{aPerson, oneOf(homeCalendar, workCalendar), anOwnObject}, moveEvent},
+		{"delete-calendar", 1, devices, needsShards, params{aPerson}, deleteCalendar},
+		{"sync", 2, devices, slow, params{aPerson}, syncDevice},
 
 		{"fill", 2, queues, needsShards, params{aPerson, aNewMessage}, fill},
 		{"unfill", 0, 0, needsShards, nil, unfill},

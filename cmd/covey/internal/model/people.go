@@ -29,6 +29,9 @@ type person struct {
 	copiedTo  covey.AccountID // the colleague of the last hand-over
 	handOvers int             // how often that colleague has changed
 
+	objects   objects
+	followers map[string]follower // by collection
+
 	wasFull  bool
 	discards int // how often the held mail has been removed
 

@@ -24,6 +24,7 @@ type backedUp struct {
 	id       covey.AccountID
 	settings settings
 	mail     mailbox
+	objects  objects
 }
 
 // twice runs a recovery, updates the model, and checks that repeating the recovery changes nothing in
@@ -59,6 +60,7 @@ func (w *world) undelete(args []string) bool {
 		if p.state == removed {
 			w.activate(p, p.address)
 		}
+		p.objects.undelete()
 		for _, b := range p.mail {
 			b.recover(b.kept, b.total)
 		}
@@ -112,6 +114,8 @@ func (p *person) forgetDeleted() {
 		b.kept, b.deleted = b.min, false
 	}
 	p.hasDeleted = false
+	p.objects.forgetDeleted()
+	p.expireTokens()
 }
 
 // repository returns the flags that select the backup repository.
@@ -134,7 +138,7 @@ func (w *world) backUp(args []string) bool {
 	b := backup{run: w.runBackup(), people: make(map[*person]backedUp)}
 	for _, p := range w.people {
 		if p.state != purged {
-			b.people[p] = backedUp{p.id, p.settings, p.mail.snapshot()}
+			b.people[p] = backedUp{p.id, p.settings, p.mail.snapshot(), p.objects.snapshot()}
 		}
 	}
 	w.backups[args[0]] = b
@@ -163,6 +167,7 @@ func (w *world) restoreAccount(args []string) bool {
 			p.id, p.shard, p.settings = u.ID, u.Shard, was.settings
 		}
 		w.activate(p, addr)
+		p.objects.restore(was.objects)
 		for it, then := range was.mail {
 			now := p.mail.at(it)
 			now.recover(then.min, then.max)

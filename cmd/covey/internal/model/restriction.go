@@ -19,7 +19,7 @@ func (r *restriction) restricted() bool { return r.full != nil || r.onHold != ni
 func endsRestriction(w *world, name string) bool {
 	switch name {
 	case "unfill", "release", "discard", "receive", "receive-many", "send", "send-as", "announce", "remote", "redirect", "vacation",
-		"rename", "share", "unshare", "role", "login", "open-shared", "file", "compact", "check":
+		"rename", "share", "unshare", "role", "login", "open-shared", "file", "compact", "sync", "check":
 		return false
 	case "move", "restart": // other nodes take a moment to learn again that a mailbox is full
 		return w.full != nil && len(w.cluster.Nodes()) > 1

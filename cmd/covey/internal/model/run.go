@@ -30,6 +30,8 @@ const (
 	listsPage   check = "lists have each row once"
 	validWorks  check = "a valid operation succeeds"
 	limitsApply check = "quotas and holds affect only their account, and its user is told"
+	objectsKept check = "each event and contact has its last acknowledged content"
+	syncAgrees  check = "sync tokens lead to the same objects as a listing"
 )
 
 // An outcome is the result of running a sequence.

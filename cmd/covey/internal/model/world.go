@@ -42,6 +42,7 @@ type world struct {
 	usedAddresses []string              // of all accounts and aliases, past and present
 	shares        map[[2]*person]bool
 	failedLogins  int
+	usesDAV       bool // until then, the checks skip events and contacts
 
 	messages    map[string]*message
 	remoteMail  map[string]mailbox

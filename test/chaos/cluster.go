@@ -24,6 +24,7 @@ type cluster struct {
 	options
 	ledger  *ledger
 	load    *load
+	fleet   fleet
 	hosts   []*host
 	created int // number of hosts created so far
 	secret  string
@@ -109,7 +110,7 @@ func (c *cluster) newMember(peers []string) (*host, error) {
 		return nil, err
 	}
 	c.setJoin(h, peers)
-	h.env = append(c.settings(h.ip), compressAfter)
+	h.env = append(c.settings(h.ip), compressAfter, listenHTTPS(h))
 	return h, nil
 }
 

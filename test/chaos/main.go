@@ -13,7 +13,7 @@
 // expunge and delete messages while one fault is injected and repaired. The cluster must then
 // recover. The clients pause, and all mail is read and compared with the ledger of the replies they
 // received (ledger.go, verify.go). Each account's history is also checked for linearizability
-// (internal/testenv/history).
+// (internal/testenv/history). Meanwhile, devices edit shared events and contacts (test/devices).
 //
 // Without -nodes, two clusters run one after the other: three nodes, and then a pair with the faults
 // in pair.go. A long run adds those in history.go.

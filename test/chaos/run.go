@@ -94,6 +94,7 @@ func run(ctx context.Context, o options) error {
 	first, err := c.verify(ctx, nil, time.Now())
 	began = time.Now()
 	round := func(f fault) (err error) {
+		c.fleet.start(loads, c)
 		paused = false
 		first, err = c.round(ctx, f, first)
 		paused = true
@@ -295,6 +296,7 @@ func (c *cluster) verify(ctx context.Context, from map[string]history.Account, b
 	if from != nil {
 		l.checkHistories(from, histories, historyTimeout)
 	}
+	c.fleet.verify(c)
 	c.checkOutbound(ctx)
 	c.compare(ctx)
 	return to, nil

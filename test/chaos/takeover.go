@@ -6,10 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 )
 
 // aloneLine is what a main node logs before it acknowledges anything that its standby lacks.
 const aloneLine = "continuing without the standby"
+
+// conflictLine is how a rejoin ends if both sides have changed an object, which the devices provoke.
+const conflictLine = "some events or contacts were not merged"
 
 // destroyMain destroys the main node under load. After the takeover, all of the usual checks apply,
 // except that UIDVALIDITY and object IDs change.
@@ -64,6 +68,7 @@ func (c *cluster) syncPoint() (checkpoint, error) {
 	c.load.pause()
 	defer c.load.resume()
 	err := c.await(context.Background(), recoverTimeout, "the standby to be in sync", c.inSync)
+	c.fleet.checkpoint()
 	return c.ledger.checkpoint(), err
 }
 
@@ -128,12 +133,16 @@ func (c *cluster) takeOverAndMerge(synced checkpoint) error {
 	})
 	old.kill()
 	for range 2 { // the second run must not restore what clients have deleted since the first
-		if _, err := old.operate("cluster", "rejoin", "--secret-file", c.secret); err != nil {
+		_, err := old.operate("cluster", "rejoin", "--secret-file", c.secret)
+		if err != nil && !strings.Contains(err.Error(), conflictLine) {
 			return err
 		}
 		c.sleep(0.3)
 	}
 	c.ledger.release(protected)
+	c.load.pause()
+	c.fleet.merged()
+	c.load.resume()
 	c.releaseOutbound(c.main())
 	c.hosts = append(c.hosts, old)
 	c.publishHosts()
@@ -147,6 +156,7 @@ func (c *cluster) takeOverDiverged(synced checkpoint) ([]*message, error) {
 	c.load.divergences.Add(1)
 	c.ledger.expectNewValidity()
 	c.ledger.forgetUIDsSince(synced)
+	c.fleet.rollBack()
 	if err := c.takeOver(c.main()); err != nil {
 		return nil, err
 	}

@@ -22,6 +22,7 @@ import (
 var settings = []string{
 	"COVEY_LIMITS_CHECKPOINT_EVERY=300ms", "COVEY_LIMITS_COMPACT_EVERY=200ms", "COVEY_LIMITS_SEGMENT_SIZE=1048576",
 	"COVEY_CLUSTER_SHARDS=4", "COVEY_LIMITS_DISK_RESERVE=16777216", "COVEY_LIMITS_COMPRESS_AFTER=100ms",
+	"COVEY_LISTEN_HTTP=127.0.0.1:0",
 }
 
 var users = []string{"u0", "u1", "u2", "u3", "u4", "u5"}
@@ -82,9 +83,11 @@ func TestPowerCut(t *testing.T) {
 	node := begin(t, bin, data)
 	defer func() { node.Kill() }()
 	l, compacted, compressed := newLedger(), 0, 0
+	phones := newFleet(t, node)
 	for round := range n {
 		after := time.Duration(200+r.IntN(2800)) * time.Millisecond
 		stop := l.load(node, r.Uint64())
+		stopPhones := phones.load(node, r.Uint64())
 		stopCompacting := keepRunning(node, [][]string{{"compact"}, {"compact", "--erase"}, nil}[round%3])
 		wait(after, node)
 		compacted += removedSegments(node)
@@ -94,6 +97,7 @@ func TestPowerCut(t *testing.T) {
 		}
 		node.Kill()
 		stop()
+		stopPhones()
 		stopCompacting()
 		d.remount(t)
 		_, found := process.Segments(data)
@@ -113,10 +117,11 @@ func TestPowerCut(t *testing.T) {
 		for _, p := range problems {
 			t.Errorf("round %d (cut after %v, at %s): %s", round, after, cutAt.Format(stamp), p)
 		}
+		writes := phones.verify(t, node)
 		if t.Failed() {
 			t.Fatalf("seed %d; log of the node:\n%s", seed, node.Log())
 		}
-		t.Logf("round %d: cut after %v, %d acknowledged so far, all there", round, after, l.acked)
+		t.Logf("round %d: cut after %v, %d messages and %d DAV writes acknowledged so far, all there", round, after, l.acked, writes)
 	}
 	if compacted == 0 {
 		t.Errorf("no segment was removed in %d rounds: compaction did not run", n)
@@ -134,6 +139,9 @@ func TestPowerCut(t *testing.T) {
 		}
 	}
 	l.mustVerify(t, node)
+	if phones.verify(t, node) == 0 {
+		t.Error("no event or contact was written: the devices did not run")
+	}
 }
 
 // minCompressingRounds is the number of rounds from which a segment must have been compressed. A

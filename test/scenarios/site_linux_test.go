@@ -58,6 +58,7 @@ type site struct {
 	dir   string
 	nodes []*process.Node
 	users []string // one of each node
+	env   []string // further settings of all nodes
 }
 
 const sitePassword = "secret"
@@ -65,13 +66,13 @@ const sitePassword = "secret"
 func siteHost(i int) string { return fmt.Sprintf("192.0.2.%d", i+1) }
 
 // newSite starts the nodes; it runs alone.
-func newSite(t *testing.T) *site {
+func newSite(t *testing.T, env ...string) *site {
 	t.Helper()
 	if err := errors.Join(unix.Sethostname([]byte("mail.example.org")), unix.Mount("proc", "/proc", "proc", 0, ""), unix.Mount("tmpfs", "/run", "tmpfs", 0, "mode=755"), os.Mkdir("/run/covey", 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	command(t, "", "ip", "link", "set", "lo", "up")
-	s := &site{t: t, dir: t.TempDir(), nodes: make([]*process.Node, 3), users: make([]string, 3)}
+	s := &site{t: t, env: env, dir: t.TempDir(), nodes: make([]*process.Node, 3), users: make([]string, 3)}
 	for i := range s.nodes {
 		command(t, "", "ip", "address", "add", siteHost(i)+"/32", "dev", "lo")
 		s.start(i)
@@ -97,7 +98,7 @@ func (s *site) start(i int) {
 	} else {
 		env = append(env, "COVEY_CLUSTER_JOIN="+siteHost(0)+":7947", "COVEY_CLUSTER_SECRET_FILE="+filepath.Join(s.dir, "0", "cluster.secret"))
 	}
-	s.nodes[i] = process.Start(s.t, covey, filepath.Join(s.dir, fmt.Sprint(i)), env...)
+	s.nodes[i] = process.Start(s.t, covey, filepath.Join(s.dir, fmt.Sprint(i)), append(env, s.env...)...)
 }
 
 // spread waits until every node leads shards, and makes accounts until each has one.

@@ -24,6 +24,9 @@ func importLine(line, source string) Line {
 	} else if utf8.ValidString(source) && strings.HasPrefix(source, l.Name) {
 		l.source = withCRLF(source)
 	}
+	if value := strings.TrimSpace(l.value); value != l.value && slices.Contains(unpaddedProperties, l.Name) {
+		l.SetValue(value)
+	}
 	if l.params == "" {
 		return l
 	}
@@ -41,6 +44,12 @@ func importLine(line, source string) Line {
 var (
 	textProperties = []string{"SUMMARY", "DESCRIPTION", "LOCATION"}
 	dateProperties = []string{"DTSTART", "DTEND", "DUE", "RECURRENCE-ID", "EXDATE", "RDATE", "DTSTAMP", "CREATED", "LAST-MODIFIED", "COMPLETED"}
+
+	// unpaddedProperties have values that clients parse, and that are invalid with spaces around them.
+	unpaddedProperties = []string{
+		"RRULE", "EXRULE", "DURATION", "TRIGGER", "REPEAT", "ACTION", "STATUS", "CLASS", "TRANSP", "SEQUENCE",
+		"PRIORITY", "PERCENT-COMPLETE", "ORGANIZER", "ATTENDEE", "URL", "GEO", "TZOFFSETFROM", "TZOFFSETTO",
+	}
 )
 
 // repair makes an imported entry valid where it can, and calls note for what that loses.

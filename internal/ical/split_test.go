@@ -183,3 +183,16 @@ func TestZoneOfFile(t *testing.T) {
 		}
 	}
 }
+
+func TestSplitRemovesPadding(t *testing.T) {
+	alarm := wrap("VALARM", "ACTION:AUDIO |TRIGGER: -PT5M ")
+	_, got := split(t, calendar(event("DTSTART:20260105T120000Z |RRULE:FREQ=WEEKLY |CLASS:PRIVATE\t|SUMMARY:Text |"+alarm)))
+	if len(got) != 1 {
+		t.Fatalf("got %d objects, want 1", len(got))
+	}
+	for _, want := range []string{"RRULE:FREQ=WEEKLY", "CLASS:PRIVATE", "ACTION:AUDIO", "TRIGGER:-PT5M", "SUMMARY:Text "} {
+		if !strings.Contains(string(got[0].Data), want+"\r\n") {
+			t.Errorf("no line %q in %q", want, got[0].Data)
+		}
+	}
+}

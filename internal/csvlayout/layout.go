@@ -26,9 +26,23 @@ type Layout struct {
 	addressRows int
 }
 
-// Detect returns the layout of a file that begins with rows, or nil if it has no email column.
+// Detect returns the layout of a file that begins with rows, or nil if it has neither an email
+// column nor a header with a name and a phone column.
 func Detect(rows [][]string) *Layout {
 	l := findHeader(rows)
+	l.identifyColumns(rows)
+	if l.HasEmail() {
+		return l
+	}
+	l = findPhoneHeader(rows)
+	if l != nil {
+		l.identifyColumns(rows)
+	}
+	return l
+}
+
+// identifyColumns finds the columns that the header does not name.
+func (l *Layout) identifyColumns(rows [][]string) {
 	rows = rows[l.FirstRow:]
 	l.sample = rows
 	for _, row := range rows {
@@ -42,15 +56,14 @@ func Detect(rows [][]string) *Layout {
 	l.findFamilyName()
 	l.applyPositions(l.exporterColumns(rows))
 	l.findAddresses(rows)
-	if !l.has(Email) && !l.has(EmailDisplay) {
-		return nil
-	}
-	if l.Header == nil && !l.has(Given) {
+	if l.HasEmail() && l.Header == nil && !l.has(Given) {
 		l.guessName(rows)
 		l.guessPhone(rows)
 	}
-	return l
 }
+
+// HasEmail reports whether there is a column of email addresses.
+func (l *Layout) HasEmail() bool { return l.has(Email) || l.has(EmailDisplay) }
 
 // Kind returns the meaning of a column, counted from 0. An Unknown column can still hold additional
 // addresses; see IsAddress.
@@ -106,6 +119,19 @@ func findHeader(rows [][]string) *Layout {
 		}
 	}
 	return best
+}
+
+// findPhoneHeader picks the first row that has a name and a phone column, or returns nil.
+func findPhoneHeader(rows [][]string) *Layout {
+	for i, row := range rows[:min(len(rows), maxPreamble)] {
+		l := fromHeader(row)
+		hasName := slices.ContainsFunc([]Kind{Given, Family, DisplayName, Nickname, Company}, l.has)
+		if hasName && l.has(Phone) {
+			l.FirstRow = i + 1
+			return l
+		}
+	}
+	return nil
 }
 
 // firstAddress returns the position of the first address, or zeros if there is none.

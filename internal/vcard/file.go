@@ -24,7 +24,7 @@ func (e FormatError) Error() string { return string(e) }
 // Unwrap gives e the kind covey.Invalid, and makes its text a covey.Bound.
 func (e FormatError) Unwrap() error { return covey.Errorf(covey.Invalid, "%w", covey.Bound(e)) }
 
-// ErrUnknownFormat is the error for a file that is neither vCards nor CSV with an address column.
+// ErrUnknownFormat is the error for a file that is neither vCards nor a list of contacts in CSV.
 const ErrUnknownFormat FormatError = "The file has no vCards, and no CSV header row with an email column. Export your contacts as vCard (.vcf) or CSV."
 
 var beginsCard = regexp.MustCompile(`(?i)(?:^|[\r\n])[ \t]*BEGIN[ \t]*:[ \t]*VCARD`)

@@ -25,7 +25,7 @@ const (
 )
 
 // findLayout returns the delimiter that yields the best layout for the start of a file. The layout
-// is nil if there is no email column.
+// is nil if the file is not a list of contacts.
 func findLayout(start []byte) (delimiter byte, best *csvlayout.Layout) {
 	for _, d := range []byte(",;\t|") {
 		rows := rowReader{r: bufio.NewReader(bytes.NewReader(start)), delimiter: d}

@@ -124,3 +124,22 @@ func FuzzSplit(f *testing.F) {
 		}
 	})
 }
+
+func TestSplitPhoneList(t *testing.T) {
+	for _, file := range []string{
+		"First Name,Last Name,Labels,Phone 1 - Label,Phone 1 - Value\nAnn,Lee,* myContacts,Mobile,030 1234\n",
+		"Telefonliste\n\nName;Vorname;Telefon\nLee;Ann;030 1234\n",
+		"Mobile\tCompany\n030 1234\tAnn Lee\n",
+		"Имя,Телефон\nAnn Lee,030 1234\n",
+	} {
+		cards, _ := split(t, file)
+		if len(cards) != 1 || !strings.Contains(cards[0], "FN:Ann Lee\r\n") || !strings.Contains(cards[0], ":030 1234\r\n") {
+			t.Errorf("%q: got %q, want Ann Lee with her number", file, cards)
+		}
+	}
+	for _, file := range []string{"Name,Price\nTea,12345\n", "Date,Phone\n2026-01-01,030 1234\n"} {
+		if cards, _ := split(t, file); len(cards) != 0 {
+			t.Errorf("%q: got %q, want no contacts", file, cards)
+		}
+	}
+}

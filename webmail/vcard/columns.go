@@ -13,6 +13,9 @@ import (
 func readCSV(file *vcard.File, report *Report, yield func(Card) error) (err error) {
 	var t table
 	report.AssumedCharset, err = file.Rows(func(layout *csvlayout.Layout, row []string) error {
+		if !layout.HasEmail() { // callers of this package store only contacts that have an address
+			return vcard.ErrUnknownFormat
+		}
 		t.layout = layout
 		return yield(t.card(row))
 	})

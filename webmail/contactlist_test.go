@@ -94,3 +94,7 @@ func TestImportCards(t *testing.T) {
 	}
 	s.shows("/contacts/export", "X-PET:Rex", "Acme;Sales", "FN:Plumber", "FN:Long", "-Lost")
 }
+
+func TestAppPasswordFormNamesContacts(t *testing.T) {
+	newSite(t).shows("/settings/password", "IMAP + Calendars and contacts", "-POP3 +")
+}

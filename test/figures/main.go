@@ -115,7 +115,7 @@ func parse(name string, args []string) (options, error) {
 	flags.StringVar(&o.corpus, "corpus", "", "spam, space-text: directory or tar archive of labeled mail, with a file named index")
 	flags.StringVar(&o.binary, "binary", "", "path of the covey binary to measure (default: build it from this tree)")
 	flags.StringVar(&o.older, "older", "", "intake, compress-intake: path of an older covey binary")
-	flags.StringVar(&o.prefix, "prefix", thirdparty.Cache(), "directory in which to unpack Debian's postfix and rspamd packages")
+	flags.StringVar(&o.prefix, "prefix", thirdparty.Cache(), "directory in which to unpack Debian's postfix, rspamd and Cyrus packages")
 	flags.StringVar(&o.json, "json", "", "also write the figures to this file; all and cluster skip the rows already in it")
 	if err := flags.Parse(args); err != nil {
 		return o, err

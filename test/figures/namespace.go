@@ -62,6 +62,9 @@ func fetch(ctx context.Context, o options, name string) error {
 	if name == "all" || name == inboundRow.name || name == mixRow.name {
 		_, _ = thirdparty.Prefix(ctx, "rspamd", o.prefix) // the row reports the error
 	}
+	if name == davRow.name {
+		_, _ = thirdparty.Prefix(ctx, thirdparty.CyrusPackage, o.prefix) // the row reports the error
+	}
 	return b.remove()
 }
 

@@ -29,7 +29,7 @@ func rows() []row {
 		startRow, // must precede storeRow, which adds mail to the filledStore that they share
 		accountsRow, accountListRow, peopleRow, everyoneRow, unitsRow, storeRow, mailboxRow, sortRow, searchRow, resyncRow, syncRow, dayRow, neighborRow, moveRow, bulkRow, outboundRow, deadRow, backlogRow, mixRow, locateRow, sqlLogonRow, ldapLogonRow,
 		backupRow, incrementalRow, inboundRow, sieveRow,
-		pollingRow, keepAliveRow,
+		pollingRow, keepAliveRow, davUnchangedRow, contactsIntakeRow,
 	}
 }
 
@@ -44,9 +44,9 @@ func clusterRows() []row {
 
 // allRows returns every row that can be run by name. Some are in neither "all" nor "cluster":
 // "intake" and "compress-intake" need an older binary, and "spam" and "space-text" a corpus.
-// The "trained" row is a variant of "inbound", and "segments" needs a store of its own.
+// The "trained" row is a variant of "inbound", "segments" needs a store of its own, and "dav" needs Radicale.
 func allRows() []row {
-	return slices.Concat(rows(), clusterRows(), []row{spamRow, textSpaceRow, intakeRow, compressIntakeRow, trainedRow, segmentsRow})
+	return slices.Concat(rows(), clusterRows(), []row{spamRow, textSpaceRow, intakeRow, compressIntakeRow, trainedRow, segmentsRow, davRow})
 }
 
 // A figure is one measured value and its goal.

@@ -33,9 +33,10 @@ const (
 // A release is a sample with a data directory and a backup repository. Each is an upgrade of the one
 // before.
 type release struct {
-	commit string
-	runs   int      // in its repository
-	queued []string // see recipientsOf
+	commit   string
+	runs     int      // in its repository
+	queued   []string // see recipientsOf
+	contacts int64    // each becomes a new body when it is converted to a vCard
 
 	// checkAdded checks what the sample has in addition to the first one, and may change the node.
 	checkAdded func(*testing.T, *Node)
@@ -43,8 +44,8 @@ type release struct {
 
 func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	for _, r := range []release{
-		{"7a12bbb", 2, []string{releasedQueued}, func(*testing.T, *Node) {}},
-		{"b97f8a6", 3, []string{releasedQueued, "onhold@elsewhere.test held 0"}, checkReleasedPeople},
+		{"7a12bbb", 2, []string{releasedQueued}, 1, func(*testing.T, *Node) {}},
+		{"b97f8a6", 3, []string{releasedQueued, "onhold@elsewhere.test held 0"}, 1018, checkReleasedPeople},
 	} {
 		t.Run(r.commit, func(t *testing.T) { test(t, r) })
 	}
@@ -85,8 +86,8 @@ func testReleasedFeatures(t *testing.T, r release) {
 
 	send(t, n, "after the upgrade")
 	repo := releasedRepository(t, r)
-	if info := continueRepository(t, r, repo, dir); info.NewBodies != 1 {
-		t.Errorf("the run read %d bodies, want only the new one", info.NewBodies)
+	if info := continueRepository(t, r, repo, dir); info.NewBodies != 1+r.contacts {
+		t.Errorf("the run read %d bodies, want only the new message and %d contacts", info.NewBodies, r.contacts)
 	}
 }
 

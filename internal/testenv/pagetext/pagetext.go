@@ -12,7 +12,7 @@ var (
 	word = regexp.MustCompile(`[A-Za-z]{2}`)
 	// Addresses, host and file names, search operators, subject prefixes, and the names of products and
 	// protocols are the same in all languages.
-	name = regexp.MustCompile(`\S*\w[@./:]\w\S*|Auto:|\b(Covey|IMAP|POP3|SMTP|SSL|TLS|STARTTLS|UTC)\b`)
+	name = regexp.MustCompile(`\S*\w[@./:]\w\S*|Auto:|\b(Covey|CalDAV|CardDAV|IMAP|POP3|SMTP|SSL|TLS|STARTTLS|UTC)\b`)
 )
 
 // Attr returns the value of an attribute, and whether the element has it.

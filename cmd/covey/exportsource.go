@@ -5,7 +5,6 @@ import (
 
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/backup/restore"
-	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/internal/service/objectfile"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -18,10 +17,7 @@ type exportSource struct {
 }
 
 func nodeExportSource(client *transfer.Client, a transfer.Account) exportSource {
-	return exportSource{client.Source(a), objectfile.Account{
-		Store:   collection.Open(transfer.Objects{Client: client, Account: a}),
-		Records: func(ctx context.Context, fn func(storage.Record) error) error { return client.Records(ctx, a, fn) },
-	}}
+	return exportSource{client.Source(a), objectfile.OpenAccount(client, a)}
 }
 
 func backupExportSource(ctx context.Context, run *backup.Reader, a transfer.Account) (exportSource, error) {

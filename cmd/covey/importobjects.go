@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey/cmd/covey/internal/importer"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/service/objectfile"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -106,7 +107,12 @@ func (f importObjectFlags) run(ctx context.Context, std stdio, jobs []importer.J
 	}
 	defer client.Close()
 	// One error is enough if the node is not running.
-	if _, err := ops.DomainList.Call(ctx, client, admin.Empty{}); err != nil {
+	status, err := ops.NodeStatus.Call(ctx, client, admin.Empty{})
+	if err != nil {
+		return err
+	}
+	// An older leader would only report a command that it cannot decode.
+	if err := feature.Collections.Require(status.ClusterLevel); err != nil {
 		return err
 	}
 	summary := objectImportSummary{NotStarted: len(jobs), DryRun: f.DryRun}

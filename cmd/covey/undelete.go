@@ -186,7 +186,7 @@ func (c *deletedListCmd) Run(ctx context.Context, io stdio) error {
 		return list, err
 	}
 	return printPages(io, c.dataFlags, "address id messages folders size removed other_items", next, func(a admin.DeletedAccount) []string {
-		return []string{a.Address, fmt.Sprintf("id:%d", a.ID), fmt.Sprint(a.Messages), fmt.Sprint(a.Folders), formatSize(a.Bytes), deletedTime(a.Removed), fmt.Sprint(a.Objects)}
+		return []string{a.Address, fmt.Sprintf("id:%d", a.ID), fmt.Sprint(a.Messages), fmt.Sprint(a.Folders), formatSize(a.Bytes + a.ObjectBytes), deletedTime(a.Removed), fmt.Sprint(a.Objects)}
 	})
 }
 

@@ -59,6 +59,8 @@ type DeletedAccountsRequest struct {
 type DeletedAccount struct {
 	Account
 	DeletedTotal
+
+	ObjectBytes int64 `json:"object_bytes,omitempty"` // the size of the Objects
 }
 
 // An UndeleteRequest recovers deleted mail or a removed account.

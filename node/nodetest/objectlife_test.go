@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/internal/service/collection/objecttest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
@@ -111,7 +112,7 @@ func TestObjectsSurviveMoveRemovalAndDeletion(t *testing.T) {
 		t.Errorf("the deleted items are %q", kinds)
 	}
 	want := admin.DeletedTotal{Objects: 3}
-	if list := MustRun(t, n, ops.DeletedAccounts, admin.DeletedAccountsRequest{}); len(list) != 1 || list[0].DeletedTotal != want {
+	if list := MustRun(t, n, ops.DeletedAccounts, admin.DeletedAccountsRequest{}); len(list) != 1 || list[0].DeletedTotal != want || list[0].ObjectBytes == 0 {
 		t.Errorf("accounts with deleted items: %+v", list)
 	}
 
@@ -214,4 +215,32 @@ func TestLeaveCopiesCollectionsOnRequest(t *testing.T) {
 	from.Set("work/meeting=2")
 	leave(admin.LeaveRequest{WithCalendars: true, Remove: true}, admin.CopyRemoved)
 	to.Expect("work/meeting=own", leaver+": work/meeting=2", leaver+"/b=1")
+}
+
+func TestLeaveCopiesUnconvertedContacts(t *testing.T) {
+	t.Parallel()
+	c := Started(t, 1, Options{Shards: 2, Replicas: 1})
+	n, leaver, colleague := c.Nodes()[0], Users()[0], Users()[1]
+	client := admin.NewClient(n.Config.Node.Data)
+	defer client.Close()
+	a := MustRun(t, n, ops.FindAccount, admin.Name{Name: leaver}).Current
+	record := storage.RecordChange{Kind: storage.PersonRecord, Key: "old", Value: []byte("\x01\x03Ann\x00\x00\x00")}
+	cmd := storage.ChangeRecords{Account: a.ID, Time: time.Now(), Changes: []storage.RecordChange{record}}
+	if _, err := transfer.NewClient(client.Transfer).ApplyIdempotent(t.Context(), a.Shard, cmd); err != nil {
+		t.Fatal(err)
+	}
+	for _, remove := range []bool{false, true} {
+		settings := MustRun(t, n, ops.UserLeaving, admin.Name{Name: leaver}).Settings
+		if !strings.Contains(fmt.Sprint(settings), `"default" with 1 item`) {
+			t.Errorf("the contact is not counted once in %+v", settings)
+		}
+		MustRun(t, n, ops.UserLeave, admin.LeaveRequest{Address: leaver, CopyTo: colleague, WithCalendars: true, Remove: remove})
+		c.WaitFor("the copy ends", func() bool {
+			return !MustRun(t, n, ops.UserCopy, admin.Name{Name: fmt.Sprintf("id:%d", a.ID)}).Running()
+		})
+		books, err := storedObjects(t, n, colleague).List(t.Context(), collection.AddressBook)
+		if err != nil || len(books) != 2 || books[1].Len() != 1 {
+			t.Fatalf("the colleague has %+v, %v", books, err)
+		}
+	}
 }

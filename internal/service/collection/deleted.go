@@ -102,6 +102,49 @@ func (s *Store) Undelete(ctx context.Context, selected func(Deleted) bool) (Reco
 	return done, err
 }
 
+// PreviewUndelete returns what Undelete would do if the collections accept every object.
+func (s *Store) PreviewUndelete(ctx context.Context, selected func(Deleted) bool) (Recovered, error) {
+	var done Recovered
+	taken := map[Key]map[digest]bool{}
+	err := s.EachDeleted(ctx, 0, func(d Deleted) (err error) {
+		if !selected(d) {
+			return nil
+		}
+		if taken[d.Key] == nil {
+			taken[d.Key], err = s.uidsIn(ctx, d.Key)
+			if errors.Is(err, ErrNoCollection) {
+				done.Collections++
+			} else if err != nil {
+				return err
+			}
+		}
+		switch {
+		case d.IsCollection():
+		case taken[d.Key][d.uid]:
+			done.Skipped++
+		default:
+			taken[d.Key][d.uid] = true
+			done.Objects++
+		}
+		return nil
+	})
+	return done, err
+}
+
+// uidsIn returns the set of a collection's UIDs, which is never nil.
+func (s *Store) uidsIn(ctx context.Context, key Key) (map[digest]bool, error) {
+	uids := map[digest]bool{}
+	c, err := s.Collection(ctx, key)
+	if err != nil {
+		return uids, err
+	}
+	entries, err := c.Entries(ctx)
+	for _, e := range entries {
+		uids[e.uid] = true
+	}
+	return uids, err
+}
+
 // recreate creates a deleted collection with its last properties, if they have not been purged.
 func (s *Store) recreate(ctx context.Context, key Key) error {
 	var last Deleted

@@ -243,6 +243,9 @@ func TestUndeleteBringsBackLastVersions(t *testing.T) {
 	}
 	h.want(h.Drop(ctx, workKey, ""), nil)
 	for _, want := range []Recovered{{5, 1, 1}, {0, 0, 1}} {
+		if got, err := h.PreviewUndelete(ctx, func(Deleted) bool { return true }); got != want || err != nil {
+			t.Errorf("would recover %+v, %v, want %+v", got, err, want)
+		}
 		if got, err := h.Undelete(ctx, func(Deleted) bool { return true }); got != want || err != nil {
 			t.Errorf("recovered %+v, %v, want %+v", got, err, want)
 		}

@@ -26,7 +26,7 @@ const Directory = "calendars-and-contacts"
 // descriptionSuffix is added to the name of an exported file for that of its description.
 const descriptionSuffix = ".covey.json"
 
-// An Account is the source of an export.
+// An Account has the calendars and contacts of one user.
 type Account struct {
 	Store *collection.Store
 
@@ -76,12 +76,8 @@ func (x *exporter) settle(file, object string, err error) error {
 func (x *exporter) writeKind(ctx context.Context, a Account, kind collection.Kind) error {
 	var records []storage.Record
 	if kind == collection.AddressBook { // before the list, so that a contact that is being converted is in one of them
-		err := a.Records(ctx, func(r storage.Record) error {
-			if r.Kind == storage.PersonRecord {
-				records = append(records, r)
-			}
-			return nil
-		})
+		var err error
+		records, err = a.contactRecords(ctx)
 		if err := x.settle(Directory, "", err); err != nil {
 			return err
 		}

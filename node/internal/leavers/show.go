@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/objectfile"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
@@ -135,10 +136,17 @@ func (s *Service) scheduledMail(ctx context.Context, a directory.Account) (list 
 // collections lists the account's calendars and address books that are not empty.
 func (s *Service) collections(ctx context.Context, a directory.Account) (list []admin.AccountSetting, _ error) {
 	const maxTitle = 200
-	objects := transfer.Objects{Client: transfer.NewClient(s.cfg.Transfer), Account: transfer.Account{ID: a.ID, Shard: a.Shard}}
-	stored, err := collection.Open(objects).Stored(ctx)
-	for _, c := range stored {
-		if c.Len() == 0 {
+	objects := objectfile.OpenAccount(transfer.NewClient(s.cfg.Transfer), transfer.Account{ID: a.ID, Shard: a.Shard})
+	unconverted, recordsErr := objects.Unconverted(ctx)
+	calendars, calendarsErr := objects.Store.List(ctx, collection.Calendar)
+	books, booksErr := objects.Store.List(ctx, collection.AddressBook)
+	err := cmp.Or(recordsErr, calendarsErr, booksErr)
+	for _, c := range slices.Concat(calendars, books) {
+		items := c.Len()
+		if c.Kind == collection.AddressBook && c.Name == collection.DefaultName {
+			items += len(unconverted)
+		}
+		if items == 0 {
 			continue
 		}
 		p, err := c.Properties(ctx)
@@ -150,7 +158,7 @@ func (s *Service) collections(ctx context.Context, a directory.Account) (list []
 			kind = admin.SettingAddressBook
 		}
 		title := textclean.Truncate(cmp.Or(p.Title, c.Name), maxTitle)
-		list = append(list, admin.AccountSetting{Kind: kind, Detail: fmt.Sprintf("%q with %s", title, textclean.Plural(c.Len(), "item"))})
+		list = append(list, admin.AccountSetting{Kind: kind, Detail: fmt.Sprintf("%q with %s", title, textclean.Plural(items, "item"))})
 	}
 	return list, err
 }

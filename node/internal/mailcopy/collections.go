@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/objectfile"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -20,6 +21,9 @@ func (j *job) objectsOf(a directory.Account) transfer.Objects {
 
 // copyCollections succeeds only once a comparison finds that the colleague lacks no event or contact.
 func (j *job) copyCollections(ctx context.Context) error {
+	if err := objectfile.OpenAccount(j.cfg.Mail, mailOf(j.from.Account)).StoreUnconverted(ctx); err != nil {
+		return err
+	}
 	for range maxAttempts {
 		lacking, err := j.mergeCollections(ctx, directory.CopyComparing)
 		if err != nil || lacking.Added+lacking.Replaced+lacking.Collections+lacking.Failed == 0 {

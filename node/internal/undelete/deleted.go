@@ -102,7 +102,7 @@ func (s *Service) DeletedAccounts(ctx context.Context, r admin.DeletedAccountsRe
 			if err != nil && !errors.Is(err, storage.ErrMoved) {
 				return nil, err
 			}
-			list = append(list, admin.DeletedAccount{Account: *owner, DeletedTotal: total})
+			list = append(list, admin.DeletedAccount{Account: *owner, DeletedTotal: total, ObjectBytes: a.Total.Bytes - total.Bytes})
 		}
 	}
 	return list, nil

@@ -21,15 +21,11 @@ func (u *undeletion) recoverObjects(ctx context.Context) error {
 	}
 	store := collection.Open(transfer.Objects{Client: u.client, Account: mailOf(u.report.Account)})
 	selected := func(d collection.Deleted) bool { return d.Time.Unix() >= u.filter.Since.Unix() }
+	run := store.Undelete
 	if u.report.DryRun {
-		return store.EachDeleted(ctx, 0, func(d collection.Deleted) error {
-			if selected(d) {
-				u.report.Objects++
-			}
-			return nil
-		})
+		run = store.PreviewUndelete
 	}
-	done, err := store.Undelete(ctx, selected)
+	done, err := run(ctx, selected)
 	u.report.Objects = int64(done.Objects + done.Collections)
 	u.report.SkippedObjects = int64(done.Skipped)
 	if errors.Is(err, covey.Limit) {

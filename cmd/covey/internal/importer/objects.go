@@ -3,7 +3,6 @@ package importer
 import (
 	"context"
 
-	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/internal/service/objectfile"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/transfer"
@@ -19,6 +18,12 @@ func Objects(ctx context.Context, client *admin.Client, job Job, o objectfile.Op
 	if err != nil {
 		return objectfile.Report{}, err
 	}
-	backend := transfer.Objects{Client: transfer.NewClient(client.Transfer), Account: transfer.Account{ID: user.ID, Shard: user.Shard}}
-	return objectfile.ImportPath(ctx, collection.Open(backend), job.From, o)
+	to := objectfile.OpenAccount(transfer.NewClient(client.Transfer), transfer.Account{ID: user.ID, Shard: user.Shard})
+	if !o.DryRun {
+		// Otherwise a card from an old export would take the place of a contact that was edited since.
+		if err := to.StoreUnconverted(ctx); err != nil {
+			return objectfile.Report{}, err
+		}
+	}
+	return objectfile.ImportPath(ctx, to.Store, job.From, o)
 }

@@ -47,6 +47,7 @@ var layers = map[string]int{
 	"junk":                        6,
 	"internal/service/collection": 4,
 	"internal/service/copier":     6,
+	"internal/service/calendars":  6,
 	"internal/service/objectfile": 6,
 	"internal/service/unattended": 6,
 	"backup/restore":              7,

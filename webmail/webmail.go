@@ -33,6 +33,7 @@ import (
 	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/internal/keylimit"
 	"github.com/covey-mail/covey/internal/memory"
+	"github.com/covey-mail/covey/internal/service/calendars"
 	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/junk"
 	"github.com/covey-mail/covey/logon"
@@ -85,6 +86,9 @@ type Config struct {
 
 	// Collections stores calendars and address books. If nil, the server creates its own.
 	Collections *collection.Service
+
+	// Calendars opens own and shared calendars. If nil, the server creates one for a single node.
+	Calendars *calendars.Service
 
 	Nodes   Nodes       // nil means a single node
 	Logins  Logins      // nil means no login history
@@ -152,6 +156,9 @@ func (c *Config) setDefaults() {
 	if c.Collections == nil {
 		const cacheBytes = 16 << 20
 		c.Collections = collection.NewService(cacheBytes, c.Directory.Level)
+	}
+	if c.Calendars == nil {
+		c.Calendars = calendars.New(calendars.Config{Directory: c.Directory, Mailboxes: c.Mailboxes, Collections: c.Collections})
 	}
 	if c.Searches == nil {
 		c.Searches = search.NewLimiter(0)

@@ -32,7 +32,7 @@ import (
 //     Undelete.KeepIdentical (encode_retained.go).
 //   - Version 14 adds Undelete.ToInbox (encode_retained.go).
 //   - Version 15 adds Deliver.Journal (encode_journal.go).
-//   - Version 16 adds WriteObjects (encode_objects.go).
+//   - Version 16 adds WriteObjects (encode_objects.go) and Filed.Meeting (encode_meetings.go).
 const (
 	version1  = 1
 	version2  = 2
@@ -105,7 +105,8 @@ func Encode(c Command) []byte { return AppendEncoded(nil, c) }
 
 // AppendEncoded appends the encoding of c to b. For a command with a body, it grows b at most once.
 func AppendEncoded(b []byte, c Command) []byte {
-	b = appendJournalPrefix(slices.Grow(b, sizeHint(c)), c)
+	b = appendMeetingsPrefix(slices.Grow(b, sizeHint(c)), c)
+	b = appendJournalPrefix(b, c)
 	return appendBeforeVersion13(appendOwnersPrefix(b, c), c)
 }
 

@@ -33,6 +33,9 @@ func appendCollectionEdit(b []byte, e CollectionEdit) []byte {
 }
 
 func (r decoder) commandV16(typ byte) Command {
+	if typ == typeMeetings {
+		return r.withMeetings()
+	}
 	if typ != typeWriteObjects {
 		r.Fail("unknown command type for version 16")
 		return nil

@@ -24,6 +24,10 @@ type Filed struct {
 	// Actions, if not nil, replaces Flags and the delivery to Recipient.Mailbox. It is used from
 	// directory.LevelTeam on.
 	Actions *Actions
+
+	// Meeting is like Note, but records that the message has yet to be applied to the recipient's
+	// calendar. It is used from cluster level 29 on.
+	Meeting *RecordChange
 }
 
 func (c *Deliver) checkFiled() error {

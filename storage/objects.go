@@ -99,6 +99,9 @@ func (c WriteObjects) apply(m *machine, r *Result) error {
 	for _, e := range edits {
 		c.edit(m, e, r)
 	}
+	if slices.ContainsFunc(c.Edits, CollectionEdit.inOutbox) {
+		markOutbox(m, c.Account, c.Time)
+	}
 	if c.Purge == 0 {
 		return nil
 	}
@@ -125,11 +128,14 @@ func (c *WriteObjects) check(m *machine) ([]checkedEdit, error) {
 		if slices.ContainsFunc(edits, e.collides) {
 			return nil, covey.Errorf(covey.Invalid, "contradictory edits of collection %q", e.Name)
 		}
+		edits = append(edits, e)
+		if e.inOutbox() {
+			continue
+		}
 		growth += e.added.Size
 		for _, msg := range e.removed {
 			growth -= msg.Size
 		}
-		edits = append(edits, e)
 	}
 	if growth <= 0 {
 		return edits, nil

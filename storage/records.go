@@ -201,6 +201,9 @@ func (m *machine) changeRecords(c *ChangeRecords) error {
 		if ch.Op != PutRecord && ch.Kind == SessionRecord {
 			m.touchList(c.Account) // notify open webmail pages that their session has ended
 		}
+		if ch.Op == DropRecords && ch.Kind == ReplyRecord {
+			markOutbox(m, c.Account, c.Time)
+		}
 		if ch.Kind == FilterRecord {
 			m.updateFiltered(c.Account)
 		}

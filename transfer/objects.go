@@ -11,11 +11,14 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// Objects is like mailbox.Objects, but works from anywhere. It retains nothing that it removes.
+// Objects is like mailbox.Objects, but works from anywhere.
 type Objects struct {
 	Client  *Client
 	Account Account
 	Quota   int64 // in bytes, or 0 for no limit
+
+	// Retain applies to what is deleted. The zero value retains nothing.
+	Retain storage.Retention
 }
 
 // Owner identifies the account.
@@ -83,6 +86,7 @@ func (o Objects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Re
 		return err
 	}
 	cmd.Account, cmd.Time = o.Account.ID, time.Now()
+	cmd.Retain = o.Retain
 	cmd.Summary, cmd.Heading, cmd.Body = up.Summary, up.Heading, up.Body
 	results, err := o.Client.ApplyIdempotent(ctx, o.Account.Shard, cmd)
 	if err != nil {

@@ -104,6 +104,8 @@ func (l *loader) begin(ctx context.Context, old transfer.Account) error {
 		return nil
 	}
 	saved.Folders = append(saved.Folders, saved.Collections...) // they are loaded alike
+	// What was in the outbox has probably been sent since.
+	saved.Folders = slices.DeleteFunc(saved.Folders, func(f backup.Folder) bool { return f.Name == storage.OutboxName })
 	a := &account{transfer.Account{ID: old.ID, Shard: shard}, saved, make([]storage.Mailbox, len(saved.Folders))}
 	validities := newValidities(saved.Folders, l.now)
 	for i, f := range saved.Folders {

@@ -185,6 +185,9 @@ func (p *Replier) processShard(ctx context.Context, id covey.ShardID) (last erro
 
 // process sends a pending reply if the message qualifies for one, and marks it as done.
 func (p *Replier) process(ctx context.Context, id covey.ShardID, r storage.Reader, pending storage.Owed) error {
+	if pending.Key == storage.OutboxMarker { // meetings have their own worker
+		return nil
+	}
 	if pending.Value[0] == pendingRejection {
 		return p.processRejection(ctx, id, pending)
 	}

@@ -20,7 +20,7 @@ const (
 )
 
 // Add stores an object unless the collection has one with its UID, so it can be repeated. If the name is
-// empty, invalid or in use, Add derives one from the UID. It ignores p.If.
+// empty, invalid or in use, Add derives one from the UID. It ignores p.If and the fields for meetings.
 func (s *Store) Add(ctx context.Context, p Put) (Outcome, error) {
 	e, err := describe(p.Key.Kind, p.Data)
 	if err != nil {

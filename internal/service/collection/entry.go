@@ -61,6 +61,8 @@ type Entry struct {
 	modified     int64
 	body         covey.BodyID
 	horizon      covey.UID // for properties: the newest tombstone that was purged
+	private      uint32    // the size of Object.Private, which follows the content
+	scheduleTag  string
 }
 
 // A Person has the fields of a vCard that lists and lookups need.
@@ -75,8 +77,12 @@ type Person struct {
 // An Object is an entry with its content.
 type Object struct {
 	*Entry
-	Data []byte
+	Data    []byte
+	Private []byte // see Put.Private
 }
+
+// ScheduleTag returns the tag of RFC 6638 section 3.2.10 without quotes, or "" unless e is a meeting.
+func (e *Entry) ScheduleTag() string { return e.scheduleTag }
 
 // ETag returns a hash of the content, without quotes.
 func (e *Entry) ETag() string { return hex.EncodeToString(e.content[:]) }
@@ -163,6 +169,9 @@ func (e *Entry) newObject(key Key) *storage.NewObject {
 	} else {
 		b = wire.AppendInt(wire.AppendInt(b, e.first), e.last)
 	}
+	if e.scheduleTag != "" || e.private > 0 {
+		b = wire.AppendUint(wire.AppendBytes(b, e.scheduleTag), uint64(e.private))
+	}
 	return &storage.NewObject{Prefix: b, Flags: covey.Seen, SameAs: e.body}
 }
 
@@ -218,6 +227,10 @@ func decodeEntry(m *storage.Message) (Key, *Entry, error) {
 		e.horizon = covey.UID(r.Uint())
 	case Event, Task, Journal:
 		e.first, e.last = r.Int(), r.Int()
+		if r.Len() > 0 {
+			e.scheduleTag, e.private = r.String(), uint32(r.Uint())
+			e.Size -= int64(e.private)
+		}
 	case Contact, Group:
 		e.Person = newPerson(r.String(), r.Strings(), r.Strings())
 	default:

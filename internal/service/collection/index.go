@@ -34,8 +34,8 @@ type contents struct {
 const EntryMemory = 320
 
 func (e *Entry) memory() int64 {
-	const fixed, perText = 240, 64
-	n := fixed + len(e.Name)
+	const fixed, perText = 256, 64
+	n := fixed + len(e.Name) + len(e.scheduleTag)
 	if p := e.Person; p != nil {
 		for _, s := range slices.Concat([]string{p.Name}, p.Addresses, p.Categories) {
 			n += perText + len(s)

@@ -167,11 +167,11 @@ func (m *collectionMerge) store(ctx context.Context, key Key, e *Entry) (Outcome
 		a.purge = d.ID
 	}
 	if !m.DryRun {
-		data, err := m.from.content(ctx, e)
+		o, err := m.from.ReadVersion(ctx, e)
 		if err != nil {
 			return 0, err
 		}
-		a.data = data
+		a.data, a.private = o.Data, o.Private
 	}
 	return m.to.add(ctx, a)
 }

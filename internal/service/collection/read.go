@@ -105,9 +105,9 @@ func (c *Collection) Categories(ctx context.Context, e *Entry) ([]string, error)
 // newer version, ErrNoObject or ErrNoCollection.
 func (c *Collection) Read(ctx context.Context, e *Entry) (Object, error) {
 	for range maxAttempts {
-		data, err := c.store.content(ctx, e)
+		o, err := c.store.ReadVersion(ctx, e)
 		if !errors.Is(err, covey.NotFound) {
-			return Object{e, data}, err
+			return o, err
 		}
 		current, err := c.store.Collection(ctx, c.Key)
 		if err != nil {
@@ -124,13 +124,20 @@ func (c *Collection) Read(ctx context.Context, e *Entry) (Object, error) {
 func (s *Store) Version(ctx context.Context, e *Entry) ([]byte, error) { return s.content(ctx, e) }
 
 func (s *Store) content(ctx context.Context, e *Entry) ([]byte, error) {
+	o, err := s.ReadVersion(ctx, e)
+	return o.Data, err
+}
+
+// ReadVersion is like Version, but includes the private data.
+func (s *Store) ReadVersion(ctx context.Context, e *Entry) (Object, error) {
 	body, err := s.backend.Body(ctx, e.body)
 	if err != nil {
-		return nil, err
+		return Object{Entry: e}, err
 	}
 	data, ok := bytes.CutPrefix(body, []byte(bodyHeader))
-	if !ok || e.live() && digestOf(data) != e.content {
-		return nil, covey.Errorf(covey.Corrupt, "body %d does not match its object", e.body)
+	end := len(data) - int(e.private)
+	if !ok || end < 0 || e.live() && digestOf(data[:end]) != e.content {
+		return Object{Entry: e}, covey.Errorf(covey.Corrupt, "body %d does not match its object", e.body)
 	}
-	return data, nil
+	return Object{e, data[:end:end], data[end:]}, nil
 }

@@ -18,10 +18,11 @@ const maxAttempts = 20
 
 // A write is one atomic change.
 type write struct {
-	edits  []storage.CollectionEdit
-	data   []byte // the content of the entry that has no body yet
-	charge bool   // the quota applies
-	purge  uint64 // a deleted object that the change recovers
+	edits   []storage.CollectionEdit
+	data    []byte // the content of the entry that has no body yet
+	private []byte // follows data
+	charge  bool   // the quota applies
+	purge   uint64 // a deleted object that the change recovers
 }
 
 // transact stores the change that plan derives from the collections of a kind, unless it is nil. The
@@ -45,7 +46,7 @@ func (s *Store) transact(ctx context.Context, kind Kind, plan func([]*Collection
 		if err != nil || w == nil {
 			return err
 		}
-		body := io.MultiReader(strings.NewReader(bodyHeader), bytes.NewReader(w.data))
+		body := io.MultiReader(strings.NewReader(bodyHeader), bytes.NewReader(w.data), bytes.NewReader(w.private))
 		cmd := storage.WriteObjects{Edits: w.edits, Purge: w.purge}
 		if w.charge {
 			cmd.Quota = s.backend.AccountQuota()

@@ -44,6 +44,11 @@ type Put struct {
 	Data        []byte
 	If          Condition
 	IgnoreQuota bool
+
+	// For meetings, and only in calendars.
+	ScheduleTag string
+	Private     []byte // stays with this version, but is not shown to clients or exported
+	Announce    []byte // a unique note of at most 200 bytes, with which the change enters the outbox; or nil
 }
 
 // Written is the result of a Put or Move.
@@ -61,6 +66,8 @@ func (s *Store) Put(ctx context.Context, p Put) (Written, error) {
 			return nil, invalid
 		}
 		e.Name = p.Name
+		e.scheduleTag = p.ScheduleTag
+		e.private = uint32(len(p.Private))
 		at, err := c.place(ctx, e)
 		switch {
 		case err != nil:
@@ -73,7 +80,11 @@ func (s *Store) Put(ctx context.Context, p Put) (Written, error) {
 			return nil, &UIDConflict{p.Name}
 		}
 		result = Written{e.ETag(), !at.sameName.live()}
-		return &write{edits: []storage.CollectionEdit{at.edit}, data: p.Data, charge: !p.IgnoreQuota}, c.admit(ctx, e, at)
+		if err := c.admit(ctx, e, at); err != nil {
+			return nil, err
+		}
+		w := &write{edits: []storage.CollectionEdit{at.edit}, data: p.Data, private: p.Private, charge: !p.IgnoreQuota}
+		return w, s.announce(ctx, w, Announcement{Note: p.Announce, Old: at.sameName, New: e})
 	})
 	return result, err
 }
@@ -131,10 +142,19 @@ func (c *Collection) vacate(ctx context.Context, name string, condition Conditio
 // Delete deletes an object, which can be recovered like deleted mail. It works in a full account and on
 // a full disk.
 func (s *Store) Delete(ctx context.Context, key Key, name string, condition Condition) error {
+	return s.DeleteAndAnnounce(ctx, key, name, condition, nil)
+}
+
+// DeleteAndAnnounce is Delete with a note as in Put.Announce.
+func (s *Store) DeleteAndAnnounce(ctx context.Context, key Key, name string, condition Condition, note []byte) error {
 	err := s.update(ctx, key, func(c *Collection) (*write, error) {
 		at, err := c.vacate(ctx, name, condition)
+		if err != nil {
+			return nil, err
+		}
 		at.edit.Retain = true
-		return &write{edits: []storage.CollectionEdit{at.edit}}, err
+		w := &write{edits: []storage.CollectionEdit{at.edit}}
+		return w, s.announce(ctx, w, Announcement{Note: note, Old: at.sameName})
 	})
 	if err == nil {
 		_ = s.purgeTombstones(ctx, key, expiredTombstones) // the next deletion tries again

@@ -82,6 +82,9 @@ func (s *State) checkTables(report func(format string, args ...any)) error {
 	if err := (routeStore{s}).check(report); err != nil {
 		return err
 	}
+	if err := (calendarStore{s}).check(report); err != nil {
+		return err
+	}
 	return s.checkCluster(report)
 }
 

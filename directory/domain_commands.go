@@ -77,6 +77,9 @@ func (c RemoveDomain) apply(s *State) (any, error) {
 	if _, err := (RequireTwoFactor{Domain: c.Name}).apply(s); err != nil {
 		return nil, err
 	}
+	if err := dropColleagues(s, c.Name); err != nil {
+		return nil, err
+	}
 	if err := dropLanguage(s, c.Name); err != nil {
 		return nil, err
 	}

@@ -22,6 +22,8 @@ type Dump struct {
 	Shares   []Share         `json:"shares,omitempty"`
 	Routes   []DumpedRoute   `json:"routes,omitempty"`
 	Audit    []AuditEntry    `json:"audit,omitempty"`
+
+	CalendarShares []CalendarShare `json:"calendar_shares,omitempty"` // these pages follow the Shares
 }
 
 // A DumpHead is the first page of a dump.
@@ -164,7 +166,7 @@ func (s *State) Dump(ctx context.Context, fn func(*Dump) error) error {
 	if err := fn(&Dump{Head: head}); err != nil {
 		return err
 	}
-	for _, read := range []func(*Dump) (bool, error){d.readDomains, d.readAccounts, d.readAliases, d.readShares, d.readRoutes, d.readAudit} {
+	for _, read := range []func(*Dump) (bool, error){d.readDomains, d.readAccounts, d.readAliases, d.readShares, d.readCalendarShares, d.readRoutes, d.readAudit} {
 		for more := true; more; {
 			var page Dump
 			if err = ctx.Err(); err == nil {
@@ -173,7 +175,7 @@ func (s *State) Dump(ctx context.Context, fn func(*Dump) error) error {
 			if err != nil {
 				return fmt.Errorf("dump directory: %w", err)
 			}
-			if len(page.Domains)+len(page.Accounts)+len(page.Aliases)+len(page.Shares)+len(page.Routes)+len(page.Audit) == 0 {
+			if len(page.Domains)+len(page.Accounts)+len(page.Aliases)+len(page.Shares)+len(page.CalendarShares)+len(page.Routes)+len(page.Audit) == 0 {
 				continue
 			}
 			if err := fn(&page); err != nil {

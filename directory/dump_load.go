@@ -143,6 +143,9 @@ func (s *Service) Load(ctx context.Context, d *Dump) error {
 	if err := feature.Backups.Require(s.Level()); err != nil {
 		return err
 	}
+	if len(d.CalendarShares) > 0 && !feature.Collections.On(s.Level()) {
+		return feature.Collections.Err()
+	}
 	for _, c := range splitPage(d) {
 		if err := s.proposeDumped(ctx, c); err != nil {
 			return fmt.Errorf("load directory: %w", err)
@@ -171,6 +174,9 @@ func splitPage(d *Dump) (list []Command) {
 	list = append(list, aliasPages(d.Aliases)...)
 	for _, part := range splitList(d.Shares, appendShare) {
 		list = append(list, LoadShares{part})
+	}
+	for _, part := range splitList(d.CalendarShares, appendCalendarShare) {
+		list = append(list, loadCalendarShares{part})
 	}
 	list = append(list, routePages(d.Routes)...)
 	return append(list, adminPages(d)...)

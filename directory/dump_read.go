@@ -45,6 +45,7 @@ type dumper struct {
 	endAccount  covey.AccountID
 	lastAlias   aliasKey
 	shares      []Share
+	calendars   []CalendarShare
 	routes      []routing.Route
 	lastAudit   uint64
 	endAudit    uint64 // inclusive
@@ -95,7 +96,7 @@ func (s *State) beginDump() (*dumper, *DumpHead, error) {
 	d := &dumper{
 		state: s, db: s.db, endAccount: m.nextAccount, shares: s.shares.all(), domainNames: make(map[int64]string, len(s.domains)),
 		oldKeys: make(map[int64][]DumpedKey), oldAccounts: make(map[covey.AccountID]*DumpedAccount), oldAliases: make(map[aliasKey]*DumpedAlias),
-		routes: s.routes.Load().All(),
+		routes: s.routes.Load().All(), calendars: s.calendars.all(),
 	}
 	for name, domain := range s.domains {
 		d.domains = append(d.domains, namedDomain{name, domain})

@@ -30,7 +30,7 @@ const (
 	version16 = 16 // standbys
 	version17 = 17 // invitations and lists
 	version18 = 18 // exceptions to lists of everyone
-	version19 = 19 // routes, accounts on the old server, and the languages of domains
+	version19 = 19 // routes, accounts on the old server, the languages of domains, colleagues and calendar shares
 
 	newestVersion = byte(len(versionFeatures) - 1)
 )
@@ -135,6 +135,10 @@ const (
 	typeResealRoutes        = 143
 	typeSetOnOldServer      = 144
 	typeSetLanguage         = 145
+	typeSetColleagues       = 146
+	typeSetCalendarShare    = 147
+	typeRemoveCalendarShare = 148
+	typeLoadCalendarShares  = 149
 )
 
 // A commandFormat is the first two bytes of an encoded command.
@@ -234,6 +238,10 @@ var decoders = map[commandFormat]decoder{
 	{version19, typeResealRoutes}:        decoderOf(readResealRoutes),
 	{version19, typeSetOnOldServer}:      decoderOf(readSetOnOldServer),
 	{version19, typeSetLanguage}:         decoderOf(readSetLanguage),
+	{version19, typeSetColleagues}:       decoderOf(readSetColleagues),
+	{version19, typeSetCalendarShare}:    decoderOf(readSetCalendarShare),
+	{version19, typeRemoveCalendarShare}: decoderOf(readRemoveCalendarShare),
+	{version19, typeLoadCalendarShares}:  decoderOf(readLoadCalendarShares),
 }
 
 // Encode returns the form in which c is replicated and logged.

@@ -39,6 +39,10 @@ func (s *State) reload() error {
 	if err != nil {
 		return err
 	}
+	calendars, err := s.db.loadCalendars()
+	if err != nil {
+		return err
+	}
 	routes, err := s.db.loadRoutes()
 	if err != nil {
 		return err
@@ -58,6 +62,7 @@ func (s *State) reload() error {
 	defer s.viewMu.Unlock()
 	s.meta, s.domains, s.cluster, s.texts, s.caches = m, domains, c, texts, h
 	s.admins, s.shares = admins, shares
+	s.calendars = calendars
 	s.routes.Store(routes)
 	s.hashes = runhash.History{}
 	s.hashes.Add(m.applied, m.hash)

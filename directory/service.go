@@ -34,6 +34,9 @@ type ServiceConfig struct {
 
 	// Outside is an optional external source of accounts and aliases.
 	Outside Outside
+
+	// HideColleagues overrides the colleagues setting of every domain on this node.
+	HideColleagues bool
 }
 
 // A Service is a node's interface to the directory. It is safe for concurrent use. Lookups read the
@@ -53,6 +56,8 @@ type Service struct {
 	fresh        freshness
 	aliasLock    chan struct{}                               // a semaphore that serializes alias changes
 	accountCheck atomic.Pointer[func(context.Context) error] // see BeforeNewAccounts
+
+	hideColleagues bool
 }
 
 // New returns a Service. It does no I/O.
@@ -71,7 +76,7 @@ func New(cfg ServiceConfig) (*Service, error) {
 	}
 	s := &Service{
 		state: cfg.State, proposer: cfg.Proposer, hasher: cfg.Hasher, external: cfg.Outside, now: cfg.Now,
-		log: cfg.Logger.With("component", "directory"),
+		log: cfg.Logger.With("component", "directory"), hideColleagues: cfg.HideColleagues,
 	}
 	s.metrics = newMetrics(s.state)
 	s.fresh.slot = make(chan struct{}, 1)

@@ -202,14 +202,14 @@ func (s *State) deleteShare(owner, delegate covey.AccountID) error {
 	return s.db.exec("DELETE FROM share WHERE owner = ?+0 AND delegate = ?+0", int64(owner), int64(delegate))
 }
 
-// dropShares removes the shares in which an account is the owner or the delegate.
+// dropShares removes the mail and calendar shares in which an account is the owner or the delegate.
 func (s *State) dropShares(id covey.AccountID) error {
 	for _, share := range append(s.shares.of(id), s.shares.with(id)...) {
 		if err := s.deleteShare(share.Owner, share.Delegate); err != nil {
 			return err
 		}
 	}
-	return nil
+	return calendarStore{s}.removeAccount(id)
 }
 
 func (s *State) checkShares(report func(format string, args ...any)) error {

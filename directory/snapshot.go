@@ -163,6 +163,9 @@ func (db *database) verify(h snapshot.Header) error {
 	if err == nil {
 		_, err = db.loadRoutes()
 	}
+	if err == nil {
+		_, err = db.loadCalendars()
+	}
 	return err
 }
 

@@ -92,6 +92,8 @@ type State struct {
 	texts   map[string]string // copy-on-write
 	admins  *admins
 	shares  *shareTable
+
+	calendars *calendarTable
 	caches
 }
 
@@ -429,6 +431,7 @@ func (s *State) recover(replay func(after uint64, apply func([]seglog.Command) [
 	defer s.viewMu.Unlock()
 	s.meta, s.domains, s.cluster, s.texts = temp.meta, temp.domains, temp.cluster, temp.texts
 	s.caches, s.hashes, s.admins, s.shares = temp.caches, temp.hashes, temp.admins, temp.shares
+	s.calendars = temp.calendars
 	s.routes.Store(temp.routes.Load())
 	s.changed = allEvents
 	return nil

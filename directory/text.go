@@ -62,6 +62,9 @@ func (c SetText) apply(s *State) (any, error) {
 	if strings.HasPrefix(c.Name, routePrefix) {
 		return covey.Errorf(covey.Invalid, "the name %q is reserved for a route", c.Name), nil
 	}
+	if strings.HasPrefix(c.Name, calendarPrefix) {
+		return covey.Errorf(covey.Invalid, "the name %q is reserved for a calendar share", c.Name), nil
+	}
 	if _, ok := s.texts[c.Name]; !ok && len(s.texts) >= maxTexts && c.Value != "" {
 		return covey.Errorf(covey.Limit, "the limit of %d configuration texts has been reached", maxTexts), nil
 	}
@@ -82,7 +85,7 @@ func (c SetText) apply(s *State) (any, error) {
 
 func (db *database) loadTexts() (map[string]string, error) {
 	texts := make(map[string]string)
-	err := db.query("SELECT name, value FROM text WHERE name NOT GLOB '"+routePrefix+"*'", nil, func(q *sqlite.Stmt) error {
+	err := db.query("SELECT name, value FROM text WHERE name NOT GLOB '"+routePrefix+"*' AND name NOT GLOB '"+calendarPrefix+"*'", nil, func(q *sqlite.Stmt) error {
 		texts[q.ColumnText(0)] = q.ColumnText(1)
 		return nil
 	})

@@ -129,7 +129,7 @@ func (n *Node) openDirectory(sizes engineSizes) (err error) {
 	}
 	e.directory, err = directory.New(directory.ServiceConfig{
 		State: e.state, Proposer: cluster.Patient(e.host, n.table), Logger: n.cfg.Logger, Outside: n.newAccountSource(),
-		Hasher: password.NewHasherWithin(n.memory.total),
+		Hasher: password.NewHasherWithin(n.memory.total), HideColleagues: n.cfg.Webmail.HideColleagues,
 	})
 	if err == nil {
 		n.links.SetDirectory(e.directory)

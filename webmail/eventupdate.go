@@ -32,9 +32,10 @@ type eventVersion struct {
 
 // An eventUpdate is the note on an event card that a newer version exists.
 type eventUpdate struct {
-	Text string
-	URL  string
-	all  bool // the update applies to the whole event, not just one occurrence
+	Text       string
+	URL        string
+	Occurrence *occurrenceNote // the part of the series that changed, unless all is set
+	all        bool            // the update applies to the whole event, not just one occurrence
 }
 
 // findUpdate returns the note for an event, or nil if no newer version was found.
@@ -50,7 +51,10 @@ func (p *threadRenderer) findUpdate(e *calendar.Event) *eventUpdate {
 		p.versionsLoaded = true
 	}
 	coversEvent := func(v *eventVersion) int {
-		if v.Instance == "" || v.Instance == e.Instance {
+		if v.Instance == "" || e.Instance != "" { // Overtakes has compared the occurrences
+			return 2
+		}
+		if v.Following {
 			return 1
 		}
 		return 0
@@ -65,10 +69,17 @@ func (p *threadRenderer) findUpdate(e *calendar.Event) *eventUpdate {
 	if last == nil {
 		return nil
 	}
-	n := &eventUpdate{Text: p.v.lang.T("This event has since been updated."), URL: last.url, all: coversEvent(last) > 0}
+	n := &eventUpdate{Text: p.v.lang.T("This event has since been updated."), URL: last.url, all: coversEvent(last) == 2}
+	if !n.all {
+		n.Occurrence = occurrenceNoteOf(p.v.lang, &last.Event)
+	}
 	switch {
 	case n.all && last.Cancelled():
 		n.Text = p.v.lang.T("This event has since been canceled.")
+	case last.Following && last.Cancelled():
+		n.Text = p.v.lang.T("Part of this series has since been canceled.")
+	case last.Following && !n.all:
+		n.Text = p.v.lang.T("Part of this series has since been updated.")
 	case last.Cancelled():
 		n.Text = p.v.lang.T("One occurrence of this event has since been canceled.")
 	case !n.all:

@@ -25,7 +25,8 @@ type invitation struct {
 	NoStart    bool      // the event needs a start, but it is missing or unreadable
 	Duration   string
 	Recurrence string
-	Where      string
+	Occurrence *occurrenceNote
+	Where      template.HTML
 	Details    template.HTML // often includes the meeting link
 	Organizer  person
 	Guests     []string
@@ -54,9 +55,11 @@ func (b *bodyRenderer) addEventCards(f display.File, a attachment) bool {
 	if err != nil {
 		b.v.s.log.Debug("cannot determine whether the user is an invitee", "err", err)
 	}
+	zone, _ := b.v.preferences().Location() // if nil, the browser converts times to a zone that is not known here
 	for i := range file.Events[:min(len(file.Events), maxEventCards-len(b.out.Invitations))] {
 		e := &file.Events[i]
 		c := eventCard(b.v.lang, e, a)
+		c.Recurrence = recurrenceText(b.v.lang, file.Recurrence(i), zone)
 		c.Update, c.Details = b.findUpdate(e), eventDetails(b.v.lang, e)
 		if invited != nil && invited.event == e && (c.Update == nil || !c.Update.all) {
 			c.RSVP = b.rsvpPrompt(invited)
@@ -77,7 +80,7 @@ func (b *bodyRenderer) rsvpEvent(file *calendar.File) (*invitee, error) {
 
 // eventDetails returns the event's description as HTML with clickable links.
 func eventDetails(lang *i18n.Language, e *calendar.Event) template.HTML {
-	if e.Details == "" {
+	if e.Details == "" && !e.DetailsCut {
 		return ""
 	}
 	details, lower := e.Details, strings.ToLower(e.Details)
@@ -87,11 +90,21 @@ func eventDetails(lang *i18n.Language, e *calendar.Event) template.HTML {
 		}
 		details = strings.TrimSpace(display.TextOf(details))
 	}
-	var text strings.Builder
-	if _, err := display.Text(languageWriter{&text, lang}, strings.NewReader(details), display.Options{Letters: mailtoPath}); err != nil {
-		return "" // not expected: the input is in memory
+	if e.DetailsCut {
+		details += " …\n" + lang.T("The rest of the description is in the calendar file.")
 	}
-	return template.HTML(text.String()) // already escaped by package display
+	return linkedText(lang, details)
+}
+
+// eventPlaces returns the location and the conference links of an event.
+func eventPlaces(lang *i18n.Language, e *calendar.Event) template.HTML {
+	text := textclean.Line(e.Location, len(e.Location))
+	for _, uri := range e.Conferences {
+		if !strings.Contains(text, uri) {
+			text += "\n" + textclean.Line(uri, len(uri))
+		}
+	}
+	return linkedText(lang, strings.TrimSpace(text))
 }
 
 // methodsWithoutStart lists the iTIP methods that need no DTSTART (RFC 5546 section 3.2).
@@ -99,8 +112,8 @@ var methodsWithoutStart = []string{"CANCEL", "REPLY", "REFRESH", "DECLINECOUNTER
 
 func eventCard(lang *i18n.Language, e *calendar.Event, a attachment) invitation {
 	c := invitation{
-		Kind: eventKind(lang, e), Summary: textclean.Line(e.Summary, maxSubject), Where: textclean.Line(e.Location, maxSubject), Organizer: personOf(e.Organizer), File: a,
-		Recurrence: recurrenceText(lang, e),
+		Kind: eventKind(lang, e), Summary: textclean.Line(e.Summary, maxSubject), Where: eventPlaces(lang, e), Organizer: personOf(e.Organizer), File: a,
+		Occurrence: occurrenceNoteOf(lang, e),
 	}
 	for _, g := range e.Guests[:min(len(e.Guests), maxGuests)] {
 		if p := personOf(g); p.Name != "" {
@@ -148,6 +161,8 @@ func eventKind(lang *i18n.Language, e *calendar.Event) string {
 				return lang.T(a.heading, personOf(e.Guests[0]).Name)
 			}
 		}
+	case e.Method == "REQUEST" && e.Instance != "" && e.Sequence > 0:
+		return lang.T("Updated invitation")
 	case e.Method == "REQUEST":
 		return lang.T("calendar::Invitation")
 	case e.Method == "COUNTER": // RFC 5546 section 3.2.7
@@ -156,52 +171,28 @@ func eventKind(lang *i18n.Language, e *calendar.Event) string {
 	return lang.T("calendar::Event")
 }
 
-// recurrenceText describes an event's recurrence, such as "every 2 weeks, on Monday".
-func recurrenceText(lang *i18n.Language, e *calendar.Event) string {
-	interval := intervalText(lang, e)
-	if interval == "" || len(e.On) == 0 {
-		return interval
-	}
-	days := make([]string, len(e.On))
-	for i, day := range e.On {
-		days[i] = lang.T(recurringDays[day])
-	}
-	return lang.T("{everyWeek}, on {weekdays}", interval, strings.Join(days, ", "))
+// An occurrenceNote says which part of a series a card is about.
+type occurrenceNote struct {
+	Following bool      // and all later occurrences
+	Start     time.Time // the original start; zero if Day is used instead
+	Day       string
 }
 
-// recurringDays has its own texts, because some languages inflect the day of a recurring event.
-var recurringDays = [...]i18n.Text{
-	time.Sunday:    i18n.Text("every week on::Sunday"),
-	time.Monday:    i18n.Text("every week on::Monday"),
-	time.Tuesday:   i18n.Text("every week on::Tuesday"),
-	time.Wednesday: i18n.Text("every week on::Wednesday"),
-	time.Thursday:  i18n.Text("every week on::Thursday"),
-	time.Friday:    i18n.Text("every week on::Friday"),
-	time.Saturday:  i18n.Text("every week on::Saturday"),
-}
-
-// intervalText returns a phrase such as "every 2 weeks", or "" if the event does not recur. An interval of 1
-// is not a plural form, because some languages have only one.
-func intervalText(lang *i18n.Language, e *calendar.Event) string {
-	var single, several string
-	switch e.Every {
-	case "DAILY":
-		single = lang.T("every day")
-		several = lang.N(e.Intervals, "every {n} day", "every {n} days")
-	case "WEEKLY":
-		single = lang.T("every week")
-		several = lang.N(e.Intervals, "every {n} week", "every {n} weeks")
-	case "MONTHLY":
-		single = lang.T("every month")
-		several = lang.N(e.Intervals, "every {n} month", "every {n} months")
-	case "YEARLY":
-		single = lang.T("every year")
-		several = lang.N(e.Intervals, "every {n} year", "every {n} years")
+// occurrenceNoteOf returns nil for a whole event.
+func occurrenceNoteOf(lang *i18n.Language, e *calendar.Event) *occurrenceNote {
+	if e.Instance == "" {
+		return nil
 	}
-	if e.Intervals > 1 {
-		return several
+	n := &occurrenceNote{Following: e.Following}
+	switch start, err := time.Parse(time.DateTime, e.Instance); {
+	case err != nil:
+		n.Day = textclean.Line(e.Instance, addrlist.MaxName)
+	case !e.InstanceDay.IsZero():
+		n.Day = lang.Date(e.InstanceDay, i18n.LongDate)
+	default:
+		n.Start = start
 	}
-	return single
+	return n
 }
 
 // durationText formats a duration, such as "1 h 30 min".

@@ -12,6 +12,7 @@ type Property struct {
 	Name   string            // in uppercase
 	Params map[string]string // by uppercase name; without quotes
 	Value  string            // decoded from its ENCODING, but still escaped: see Text
+	Cut    bool              // the end of the value is missing
 }
 
 // Name parameters use the escapes of RFC 6868, plus a common nonstandard one.
@@ -28,7 +29,9 @@ var timeProperties = []string{"DTSTART", "DTEND", "DUE", "RECURRENCE-ID"}
 // parseLine parses a content line for display. A malformed line yields an empty name.
 func parseLine(line string) Property {
 	l := scanLine(textclean.Truncate(line, maxLine))
-	return l.property()
+	p := l.property()
+	p.Cut = len(line) > maxLine
+	return p
 }
 
 func (l *Line) property() Property {

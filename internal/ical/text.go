@@ -52,6 +52,7 @@ func decodeLine(line, set string) Property {
 		// Escape line breaks, so that the value cannot add lines to a file that it is copied into.
 		p.Value = Printable(lineBreaks.Replace(charset.Text(decoded, set)))
 	}
+	p.Cut = p.Cut || len(p.Value) > MaxValue
 	p.Value = textclean.Truncate(p.Value, MaxValue)
 	if p.Name != "UID" { // other calendars compare it byte by byte
 		p.Value = strings.TrimSpace(p.Value)

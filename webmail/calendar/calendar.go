@@ -24,11 +24,12 @@ import (
 )
 
 const (
-	maxFile   = 1 << 20
-	maxEvents = 50
-	maxZones  = 20
-	maxGuests = 500  // generous, because the user may be anywhere in the list
-	maxUID    = 1000 // bytes; a longer UID is dropped, since a truncated one matches nothing
+	maxFile        = 1 << 20
+	maxEvents      = 50
+	maxConferences = 5
+	maxZones       = 20
+	maxGuests      = 500  // generous, because the user may be anywhere in the list
+	maxUID         = 1000 // bytes; a longer UID is dropped, since a truncated one matches nothing
 )
 
 // An Event is a VEVENT component.
@@ -60,6 +61,18 @@ type Event struct {
 	Every     string         // the frequency: DAILY, WEEKLY, MONTHLY, YEARLY, or empty if it does not recur
 	Intervals int            // the recurrence interval: 2 with WEEKLY means every other week
 	On        []time.Weekday // for WEEKLY, the days of the week if there are several
+
+	Following   bool      // the version also applies to all occurrences after Instance
+	InstanceDay time.Time // the date of Instance, if that is all-day or has no known zone
+	Conferences []string  // URIs for joining remotely (RFC 7986 section 5.11)
+	DetailsCut  bool      // Details is only the start of the description
+}
+
+// A Recurrence holds the values that make an event recur, as written.
+type Recurrence struct {
+	Start, Zone     string   // DTSTART and its TZID
+	Rules           []string // RRULE
+	Added, Excluded []string // RDATE and EXDATE; each value may be a list
 }
 
 // A Person is an organizer or attendee.
@@ -84,7 +97,8 @@ func (e *Event) Overtakes(old *Event) bool {
 	if !fromOrganizer || e.UID == "" || e.UID != old.UID || !strings.EqualFold(e.Organizer.Address, old.Organizer.Address) {
 		return false
 	}
-	if e.Instance != old.Instance && e.Instance != "" && old.Instance != "" {
+	covered := e.Instance == old.Instance || e.Following && e.Instance < old.Instance
+	if !covered && e.Instance != "" && old.Instance != "" {
 		return false
 	}
 	return e.Sequence > old.Sequence || e.Sequence == old.Sequence && e.Cancelled() && !old.Cancelled() && e.Stamp.After(old.Stamp)
@@ -118,6 +132,9 @@ func Parse(r io.Reader, set string) (*File, error) {
 	}
 	return f, nil
 }
+
+// Recurrence returns the recurrence of f.Events[i].
+func (f *File) Recurrence(i int) Recurrence { return f.sources[i].recurrence }
 
 // person parses an ORGANIZER or ATTENDEE property.
 func person(p ical.Property) Person {

@@ -32,6 +32,8 @@ type rawEvent struct {
 type source struct {
 	props  properties
 	guests []ical.Property // parallel to Event.Guests
+
+	recurrence Recurrence
 }
 
 // properties maps each name to the last property with that name.
@@ -104,9 +106,17 @@ func (d *rawEvent) set(prop ical.Property) {
 	case "SUMMARY":
 		d.Summary = ical.Text(prop.Value)
 	case "LOCATION":
-		d.Location = ical.Text(prop.Value)
+		d.Location = wholeLinks(prop)
+		if prop.Cut {
+			d.Location += " …"
+		}
+	case "CONFERENCE":
+		if !prop.Cut && len(d.Conferences) < maxConferences {
+			d.Conferences = append(d.Conferences, ical.Text(prop.Value))
+		}
 	case "DESCRIPTION":
-		d.Details = ical.Text(prop.Value)
+		d.Details = wholeLinks(prop)
+		d.DetailsCut = prop.Cut
 	case "STATUS":
 		d.Status = strings.ToUpper(prop.Value)
 	case "DTSTAMP":
@@ -124,7 +134,25 @@ func (d *rawEvent) set(prop ical.Property) {
 		}
 	case "RRULE":
 		d.repeat(prop.Value)
+		d.recurrence.Rules = append(d.recurrence.Rules, prop.Value)
+	case "RDATE":
+		d.recurrence.Added = append(d.recurrence.Added, prop.Value)
+	case "EXDATE":
+		d.recurrence.Excluded = append(d.recurrence.Excluded, prop.Value)
+	case "DTSTART":
+		d.recurrence.Start = prop.Value
+		d.recurrence.Zone = prop.Params["TZID"]
 	}
+}
+
+// wholeLinks returns the text of a property, without a last word that may be part of a link that was cut.
+func wholeLinks(prop ical.Property) string {
+	text := ical.Text(prop.Value)
+	last := strings.LastIndexAny(text, " \t\n") + 1
+	if prop.Cut && strings.ContainsAny(text[last:], ".:@") {
+		return strings.TrimSpace(text[:last])
+	}
+	return text
 }
 
 // repeat reads the frequency from a recurrence rule.

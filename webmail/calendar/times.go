@@ -16,8 +16,12 @@ func (p *parser) resolveTimes(e *Event, props properties) {
 	id := props["RECURRENCE-ID"]
 	e.Instance = id.Value
 	if t, ok := ical.ParseTime(id.Value); ok { // normalize it, because other versions of the event may give the time in UTC
-		utc, _ := p.zones.Resolve(t, id.Params["TZID"])
+		utc, floating := p.zones.Resolve(t, id.Params["TZID"])
 		e.Instance = utc.Format(time.DateTime)
+		e.Following = strings.EqualFold(id.Params["RANGE"], "THISANDFUTURE")
+		if t.Date || floating || isAllDay(t, props) {
+			e.InstanceDay = dateOf(t.Clock)
+		}
 	}
 	start, ok := ical.ParseTime(props["DTSTART"].Value)
 	if !ok {

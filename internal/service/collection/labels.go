@@ -23,6 +23,9 @@ func (d Deleted) Noun() string {
 // Label returns a phrase such as "calendar default" for the name of a collection's mailbox. It returns
 // the name of a folder unchanged.
 func Label(mailbox string) string {
+	if mailbox == InboxMailbox {
+		return "scheduling inbox"
+	}
 	for _, kind := range []Kind{Calendar, AddressBook} {
 		if name, ok := strings.CutPrefix(mailbox, Key{Kind: kind}.mailboxName()); ok {
 			return kind.Noun() + " " + name

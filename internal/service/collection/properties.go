@@ -91,7 +91,7 @@ func (s *Store) Create(ctx context.Context, key Key, p Properties) error {
 
 // create takes its options from w.
 func (s *Store) create(ctx context.Context, key Key, p Properties, w write) (err error) {
-	if !validName(key.Name, MaxCollectionName) || strings.Contains(key.Name, "/") {
+	if !validName(key.Name, MaxCollectionName) || strings.Contains(key.Name, "/") || reservedName(key.Name) {
 		return ErrName
 	}
 	if w.data, err = p.encode(); err != nil {

@@ -12,7 +12,8 @@ import (
 )
 
 // A Collection reads a calendar or address book. It sees at least the changes that were committed
-// before it was listed. It belongs to one request, and is not safe for concurrent use.
+// before it was listed. It belongs to one request, and is not safe for concurrent use. The zero
+// value is an empty collection.
 type Collection struct {
 	Key
 	store *Store

@@ -152,7 +152,7 @@ func (s *Store) DeleteAndAnnounce(ctx context.Context, key Key, name string, con
 		if err != nil {
 			return nil, err
 		}
-		at.edit.Retain = true
+		at.edit.Retain = key.Kind != Inbox
 		w := &write{edits: []storage.CollectionEdit{at.edit}}
 		return w, s.announce(ctx, w, Announcement{Note: note, Old: at.sameName})
 	})

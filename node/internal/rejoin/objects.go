@@ -21,7 +21,7 @@ import (
 func eachObject(ctx context.Context, objects transfer.Objects, fn func(*storage.Message) error) error {
 	boxes, err := objects.Collections(ctx)
 	for _, box := range boxes {
-		if box.Name == storage.OutboxName {
+		if box.Name == storage.OutboxName || box.Name == collection.InboxMailbox {
 			continue
 		}
 		err := objects.Messages(ctx, box.ID, storage.UIDRange{First: 1, Last: math.MaxUint32}, func(m *storage.Message) error {

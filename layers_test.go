@@ -46,6 +46,7 @@ var layers = map[string]int{
 	"backup":                      6,
 	"junk":                        6,
 	"internal/service/collection": 4,
+	"internal/service/meeting":    5,
 	"internal/service/copier":     6,
 	"internal/service/calendars":  6,
 	"internal/service/objectfile": 6,

@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey/inbound/spam"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/meeting"
 	"github.com/covey-mail/covey/junk"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/membership"
@@ -40,6 +41,7 @@ type engine struct {
 	shards      *route.Shards // routes requests to shards on any node
 	mailboxes   *mailbox.Service
 	collections *collection.Service
+	meetings    *meeting.Service
 	junk        *junk.Service
 	scrubber    *storage.Scrubber  // verifies the message bodies in log
 	compactor   *storage.Compactor // nil until the services have started
@@ -188,6 +190,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 		},
 	})
 	e.collections = collection.NewService(n.memory.share(collectionsShare), e.directory.Level)
+	e.meetings = meeting.New(meeting.Config{Directory: e.directory})
 	n.newQuota()
 	n.newSpamFilter()
 	n.newJunk()

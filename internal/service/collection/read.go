@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/vcard"
@@ -80,6 +81,16 @@ func (c *Collection) lookup(ctx context.Context, find func(*contents) *Entry) (e
 		return nil, ErrNoObject
 	}
 	return e, nil
+}
+
+// DeletedAt returns when the object with a name was deleted or moved away, or zero if it has no tombstone.
+func (c *Collection) DeletedAt(ctx context.Context, name string) (at time.Time, err error) {
+	err = c.inspect(ctx, func(x *contents) {
+		if e := x.byName[name]; e != nil && e.Type == Tombstone {
+			at = e.Modified()
+		}
+	})
+	return at, err
 }
 
 // HasAddress reports whether a contact has an email address, ignoring case.

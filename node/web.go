@@ -27,10 +27,11 @@ func (n *Node) newWebmail(clear logon.ClearText) error {
 	if l := n.cfg.Listen.HTTPS; len(l) > 0 {
 		_, port, _ = hostport.Split(l[0]) // 0 for a Unix socket
 	}
+	calendars := newCalendars(n)
 	metrics := webmail.NewMetrics()
 	n.metrics.MustRegister(metrics.Collectors()...)
 	n.servers.web, err = webmail.New(webmail.Config{
-		Memory: n.memory.requests, Searches: n.servers.searches, Collections: n.engine.collections,
+		Memory: n.memory.requests, Searches: n.servers.searches, Collections: n.engine.collections, Calendars: calendars,
 		Logon: n.logon, Directory: n.engine.directory, Mailboxes: n.engine.mailboxes, Delivery: n.delivery, Nodes: webNodes{n}, Logins: logins{n}, Sharing: sharing{n},
 		Ready:    func() bool { return feature.Webmail.On(n.engine.directory.Level()) },
 		Hostname: n.cfg.Node.Hostname, ClearText: clear, HTTPS: port, Proxies: proxies,

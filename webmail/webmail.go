@@ -35,6 +35,7 @@ import (
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/service/calendars"
 	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/meeting"
 	"github.com/covey-mail/covey/junk"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
@@ -158,7 +159,8 @@ func (c *Config) setDefaults() {
 		c.Collections = collection.NewService(cacheBytes, c.Directory.Level)
 	}
 	if c.Calendars == nil {
-		c.Calendars = calendars.New(calendars.Config{Directory: c.Directory, Mailboxes: c.Mailboxes, Collections: c.Collections})
+		meetings := meeting.New(meeting.Config{Directory: c.Directory, Now: c.Now})
+		c.Calendars = calendars.New(calendars.Config{Directory: c.Directory, Mailboxes: c.Mailboxes, Collections: c.Collections, Meetings: meetings})
 	}
 	if c.Searches == nil {
 		c.Searches = search.NewLimiter(0)

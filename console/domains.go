@@ -61,6 +61,11 @@ func (v *request) addDomain() error {
 		}
 		added += " as an alias of " + target
 	}
+	if v.checked("colleagues") {
+		if _, err := call(v, ops.DomainColleagues, admin.ColleaguesRequest{Domain: name, Colleagues: true}); err != nil {
+			return v.done(domainURL(name), name+added+", but its users are not colleagues: "+v.explain(err).Text)
+		}
+	}
 	v.awaitKey(name)
 	return v.done(domainURL(name), name+added+". Publish the DNS records below to receive its mail.")
 }
@@ -207,6 +212,14 @@ func (v *request) requireDomainTwoFactor() error {
 		return v.done(domainURL(name), "Two-factor authentication is now required.")
 	}
 	return v.done(domainURL(name), "Two-factor authentication is now optional.")
+}
+
+func setDomainColleagues(v *request) error {
+	name := v.field("name")
+	if _, err := call(v, ops.DomainColleagues, admin.ColleaguesRequest{Domain: name, Colleagues: v.checked("colleagues")}); err != nil {
+		return err
+	}
+	return v.done(domainURL(name), "The setting was saved.")
 }
 
 func setDomainLanguage(v *request) error {

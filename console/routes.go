@@ -76,6 +76,7 @@ func routes() []route {
 		post("/domains/remove", admin.DomainRemove, r.removeDomain, nil),
 		post("/domains/two-factor", admin.DomainRequire, r.requireDomainTwoFactor, r.showDomain),
 		post("/domains/language", admin.DomainLanguage, setDomainLanguage, r.showDomain),
+		post("/domains/colleagues", admin.DomainColleagues, setDomainColleagues, r.showDomain),
 		post("/domains/keys/rotate", admin.KeyRotate, r.rotateKey, r.showDomain),
 		post("/domains/keys/remove", admin.KeyRemove, r.removeKey, r.showDomain),
 
@@ -170,6 +171,8 @@ func accountRoutes() []route {
 		post("/accounts/remove", admin.UserRemove, r.removeAccount, r.showAccount),
 		post("/accounts/share", admin.UserShare, shareMailbox, r.showAccount),
 		post("/accounts/unshare", admin.UserUnshare, unshareMailbox, r.showAccount),
+		post("/accounts/share-calendar", admin.CalendarGrant, shareCalendar, r.showAccount),
+		post("/accounts/unshare-calendar", admin.CalendarRevoke, unshareCalendar, r.showAccount),
 		get("/accounts/security", admin.UserShow, r.showAccountSecurity),
 		post("/accounts/password", admin.UserSet, r.resetPassword, r.showAccountSecurity),
 		post("/accounts/invite", admin.UserInvite, r.inviteAccount, r.showAccountSecurity),

@@ -9,6 +9,8 @@ import (
 type accountShares struct {
 	Delegates []admin.Share // who has access to the account's mailbox
 	Mailboxes []admin.Share // what the account has access to
+
+	Calendars []admin.CalendarShare // in both directions
 }
 
 func loadShares(v *request, address string) (s accountShares, _ error) {
@@ -19,6 +21,9 @@ func loadShares(v *request, address string) (s accountShares, _ error) {
 		} else {
 			s.Mailboxes = append(s.Mailboxes, share)
 		}
+	}
+	if err == nil {
+		s.Calendars, err = callIfAllowed(v, ops.CalendarShares, admin.Name{Name: address})
 	}
 	return s, err
 }
@@ -42,4 +47,25 @@ func unshareMailbox(v *request) error {
 		return err
 	}
 	return v.done(accountURL("show", r.Address), r.Delegate+" no longer has access.")
+}
+
+func shareCalendar(v *request) error {
+	if asked, err := v.pick("person", accountURL("show", v.field("address"))); asked || err != nil {
+		return err
+	}
+	s, err := call(v, ops.CalendarGrant, admin.CalendarShare{
+		Address: v.field("address"), Delegate: v.field("person"), Calendar: v.field("calendar"), ReadOnly: v.field("right") != "edit",
+	})
+	if err != nil {
+		return err
+	}
+	return v.done(accountURL("show", s.Address), "The calendar access of "+s.Delegate+" was saved.")
+}
+
+func unshareCalendar(v *request) error {
+	r := admin.CalendarShare{Address: v.field("address"), Delegate: v.field("delegate"), Calendar: v.field("calendar")}
+	if _, err := call(v, ops.CalendarRevoke, r); err != nil {
+		return err
+	}
+	return v.done(accountURL("show", r.Address), "The share with "+r.Delegate+" was removed.")
 }

@@ -231,6 +231,16 @@ func named[Resp, Req any](f *tenants, request func(string) Req, allowed string, 
 
 func (f *tenants) id(address string) string { return fmt.Sprintf("id:%d", f.ids[address]) }
 
+func asColleagues(domain string) admin.ColleaguesRequest {
+	return admin.ColleaguesRequest{Domain: domain, Colleagues: true}
+}
+
+func calendarCases[Resp any](f *tenants, foreign, admins []string) []roleCase {
+	of := func(s string) admin.CalendarShare { return admin.CalendarShare{Address: s, Delegate: aliceAddr} }
+	with := func(s string) admin.CalendarShare { return admin.CalendarShare{Address: bobAddr, Delegate: s} }
+	return append(named[Resp](f, of, bobAddr, foreign, admins), named[Resp](f, with, boss, foreign)...)
+}
+
 func inGerman(domain string) admin.LanguageRequest {
 	return admin.LanguageRequest{Domain: domain, Language: "de"}
 }
@@ -289,6 +299,11 @@ func (f *tenants) cases() map[string][]roleCase {
 		admin.KeyImport:       named[admin.Key](f, key, "example.org", domains),
 		admin.KeyRemove:       named[admin.Key](f, key, "example.org", domains),
 		admin.KeyRotate:       named[admin.Key](f, name, "example.org", domains),
+
+		admin.DomainColleagues: named[admin.Done](f, asColleagues, "example.org", domains),
+		admin.CalendarGrant:    calendarCases[admin.CalendarShare](f, foreign, admins),
+		admin.CalendarRevoke:   calendarCases[admin.Done](f, foreign, admins),
+		admin.CalendarShares:   named[[]admin.CalendarShare](f, name, bobAddr, foreign),
 
 		admin.UserAdd: named[admin.User](f, account, "new@example.org", foreign, admins, shadows),
 		admin.UserSet: append(named[admin.User](f, account, bobAddr, foreign, admins), named[admin.User](f, func(s string) admin.UserRequest {
@@ -531,7 +546,7 @@ func (f *tenants) checkReadOnly(ctx context.Context) {
 	want := []string{
 		admin.AliasList, admin.AliasMembers, admin.AliasShow, admin.AliasesTo, admin.AuditList, admin.DeletedAccounts, admin.DeletedList, admin.DomainDNS, admin.DomainList,
 		admin.DiagnoseDomains, admin.StatsHistory, admin.NodeHealth, admin.JunkExceptions, admin.JunkList, admin.KeyList, admin.QueueList, admin.RoleList, admin.SpamStatus, admin.Trace,
-		admin.FindAccount, admin.UserList, admin.UserSearch, admin.UserRemoved, admin.UserSessions, admin.UserShares, admin.UserShow,
+		admin.FindAccount, admin.UserList, admin.UserSearch, admin.UserRemoved, admin.UserSessions, admin.UserShares, admin.CalendarShares, admin.UserShow,
 		admin.SendingHeld, admin.SendingLimits, admin.SendingShow,
 		admin.UserCopy, admin.UserNearlyFull,
 	}

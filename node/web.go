@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/internal/hostport"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
+	"github.com/covey-mail/covey/node/control"
 	"github.com/covey-mail/covey/webmail"
 )
 
@@ -37,7 +38,7 @@ func (n *Node) newWebmail(clear logon.ClearText) error {
 		Hostname: n.cfg.Node.Hostname, ClearText: clear, HTTPS: port, Proxies: proxies,
 		MaxMessageBytes: n.cfg.Limits.MessageSize, MaxRecipients: n.cfg.Limits.Recipients,
 		Undo: time.Duration(n.cfg.Limits.UndoSend), HideColleagues: n.cfg.Webmail.HideColleagues, Logger: n.servers.log,
-		Metrics: metrics, ClientsFor: n.openedSettings, DomainHost: domainHostsOf(n).offer, Junk: n.engine.junk, SSO: n.sso,
+		Metrics: metrics, ClientsFor: n.openedSettings, DomainHost: domainHostsOf(n).offer, Junk: n.engine.junk, SSO: n.sso, CalendarSharing: sharing{n},
 		OpenInvite: func(ctx context.Context, c logon.Conn, secret string) (directory.Account, func(context.Context, string) error, error) {
 			return n.control.OpenInvitation(ctx, c, secret) // the control server is created after webmail
 		},
@@ -74,7 +75,7 @@ func (h webNodes) Dial(ctx context.Context, node covey.NodeID) (net.Conn, error)
 	return h.n.links.Dial(ctx, node, webmail.Service, nil)
 }
 
-// sharing implements webmail.Sharing. The control server is created after webmail.
+// sharing implements webmail.Sharing and CalendarSharing. The control server is created after webmail.
 type sharing struct{ n *Node }
 
 func (s sharing) ShareOwnMailbox(ctx context.Context, owner directory.Account, remote netip.Addr, delegate string, r directory.Rights) error {
@@ -83,6 +84,14 @@ func (s sharing) ShareOwnMailbox(ctx context.Context, owner directory.Account, r
 
 func (s sharing) UnshareOwnMailbox(ctx context.Context, owner directory.Account, remote netip.Addr, delegate string) error {
 	return s.n.control.UnshareOwnMailbox(ctx, owner, remote, delegate)
+}
+
+func (s sharing) ShareCalendar(ctx context.Context, user directory.Account, remote netip.Addr, share directory.CalendarShare) error {
+	return control.OwnCalendars{Server: s.n.control}.Share(ctx, user, remote, share)
+}
+
+func (s sharing) UnshareCalendar(ctx context.Context, user directory.Account, remote netip.Addr, share directory.CalendarShare) error {
+	return control.OwnCalendars{Server: s.n.control}.Unshare(ctx, user, remote, share)
 }
 
 // logins implements webmail.Logins.

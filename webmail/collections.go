@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/internal/textclean"
@@ -137,6 +138,11 @@ func (v collectionsHandler) changeCollection() error {
 	color := shownColor(form.Get("color"))
 	switch {
 	case form.Get("do") == "delete":
+		if key.Kind == collection.Calendar && key.Name != collection.DefaultName {
+			if err := directory.CalendarsOf(v.s.cfg.Directory).Forget(ctx, v.account.ID, key.Name); err != nil {
+				return err
+			}
+		}
 		if err := v.store().Drop(ctx, key, ""); err != nil && !errors.Is(err, collection.ErrNoCollection) {
 			return err
 		}

@@ -69,6 +69,8 @@ var routes = map[string]func(*request) error{
 	"GET /settings/calendars/download": on(collectionsHandler.download),
 	"GET /settings/calendars/deleted":  on(collectionsHandler.showDeleted),
 	"POST /settings/calendars/deleted": on(collectionsHandler.recoverDeleted),
+	"GET /settings/calendars/sharing":  on(calendarSharesHandler.show),
+	"POST /settings/calendars/sharing": on(calendarSharesHandler.change),
 
 	"GET /settings/export": on(exportHandler.showExport),
 	"GET " + exportPath:    on(exportHandler.download),

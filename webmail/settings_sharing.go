@@ -143,19 +143,8 @@ func (v securityHandler) sharedText(d delegateRow) string {
 
 // share applies the form of a page, or returns the reason for rejecting it.
 func (v securityHandler) share(page *sharingPage) (problem string, err error) {
-	delegate, err := covey.ParseAddress(page.Form.Address)
-	switch {
-	case err != nil && strings.Count(page.Form.Address, "@") > 1:
-		return v.lang.T("Enter one address at a time."), nil
-	case err != nil:
-		return v.lang.T("Enter the full email address of an account."), nil
-	case delegate.Key() == v.account.Address.Key():
-		return v.lang.T("That is your own address."), nil
-	case !page.Editing && !strings.EqualFold(delegate.Domain, v.account.Address.Domain):
-		// Other domains may belong to other customers, so the reply must not depend on their accounts.
-		return v.lang.T("You can share with accounts at {domain}. For other domains, ask your administrator.", v.account.Address.Domain), nil
-	}
-	if problem, err = v.confirmPassword(); problem != "" || err != nil {
+	delegate, problem, err := v.confirmDelegate(page.Form.Address, page.Editing)
+	if problem != "" || err != nil {
 		return problem, err
 	}
 	err = v.s.cfg.Sharing.ShareOwnMailbox(v.r.Context(), v.account, v.client.Remote, delegate.String(), page.Form.Rights)
@@ -166,4 +155,22 @@ func (v securityHandler) share(page *sharingPage) (problem string, err error) {
 		return v.lang.T("Not saved: {reason}", v.lang.Error(err, "")), nil
 	}
 	return "", err
+}
+
+// confirmDelegate checks the address that the user wants to share with, and their password.
+func (v securityHandler) confirmDelegate(address string, anyDomain bool) (delegate covey.Address, problem string, err error) {
+	delegate, err = covey.ParseAddress(address)
+	switch {
+	case err != nil && strings.Count(address, "@") > 1:
+		return delegate, v.lang.T("Enter one address at a time."), nil
+	case err != nil:
+		return delegate, v.lang.T("Enter the full email address of an account."), nil
+	case delegate.Key() == v.account.Address.Key():
+		return delegate, v.lang.T("That is your own address."), nil
+	case !anyDomain && !strings.EqualFold(delegate.Domain, v.account.Address.Domain):
+		// Other domains may belong to other customers, so the reply must not depend on their accounts.
+		return delegate, v.lang.T("You can share with accounts at {domain}. For other domains, ask your administrator.", v.account.Address.Domain), nil
+	}
+	problem, err = v.confirmPassword()
+	return delegate, problem, err
 }

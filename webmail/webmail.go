@@ -98,6 +98,8 @@ type Config struct {
 
 	OpenInvite OpenInvite // nil means that there is no page for invitation links
 
+	CalendarSharing CalendarSharing // nil means that users cannot change calendar shares
+
 	Hostname  string          // used in Received fields; defaults to localhost
 	ClearText logon.ClearText // which clients may log in without TLS
 	HTTPS     int             // HTTPS port to which clients that need TLS are redirected; if 0, they are rejected

@@ -37,12 +37,19 @@ type domainAddCmd struct {
 	dataFlags
 	Name    domainName `arg:"" help:"Domain name, such as example.org."`
 	AliasOf domainName `help:"Make it an alias for this domain, so that every address in that domain also works in the new one." placeholder:"DOMAIN"`
+
+	Colleagues colleaguesArg `help:"Let the domain's users see each other's addresses and busy times, and file each other's invitations at once (at first: off). The flag alone means on." placeholder:"on|off"`
 }
 
 func (c *domainAddCmd) Run(ctx context.Context, io stdio) error {
 	_, err := call(ctx, c.dataFlags, ops.DomainAdd, admin.Name{Name: string(c.Name)})
 	if err == nil && c.AliasOf != "" {
 		err = c.makeAlias(ctx)
+	}
+	if err == nil && c.Colleagues.on {
+		if _, err := call(ctx, c.dataFlags, ops.DomainColleagues, admin.ColleaguesRequest{Domain: string(c.Name), Colleagues: true}); err != nil {
+			return fmt.Errorf("domain %s was added, but without --colleagues: %w", c.Name, err)
+		}
 	}
 	if err := done(io, c.dataFlags, err, "domain "+string(c.Name)+" added"); err != nil {
 		return err
@@ -69,6 +76,8 @@ type domainSetCmd struct {
 	Name             domainName   `arg:"" help:"Domain name."`
 	RequireTwoFactor *switchArg   `help:"Require two-factor authentication for the domain's accounts. Their mail clients then need app passwords." placeholder:"on|off"`
 	Language         *languageArg `help:"Language of quota warnings, invitations and other notices to users who have not chosen one, such as de (at first: en)." placeholder:"TAG"`
+
+	Colleagues colleaguesArg `help:"Let the domain's users see each other's addresses and busy times, and file each other's invitations at once (at first: off). The flag alone means on." placeholder:"on|off"`
 }
 
 // A languageArg is the tag of a language that Covey has a translation for.
@@ -82,12 +91,18 @@ func (a *languageArg) UnmarshalText(b []byte) error {
 }
 
 func (c *domainSetCmd) Run(ctx context.Context, io stdio) error {
-	if c.Language == nil && c.RequireTwoFactor == nil {
-		return usageError("expected --language or --require-two-factor")
+	if c.Language == nil && c.RequireTwoFactor == nil && !c.Colleagues.given {
+		return usageError("expected --colleagues, --language or --require-two-factor")
 	}
 	name := string(c.Name)
 	var changes []string
-	if c.Language != nil { // first, because it is rejected during an upgrade
+	if c.Colleagues.given { // the newest settings first, because they are rejected during an upgrade
+		if _, err := call(ctx, c.dataFlags, ops.DomainColleagues, admin.ColleaguesRequest{Domain: name, Colleagues: c.Colleagues.on}); err != nil {
+			return err
+		}
+		changes = append(changes, "the colleagues setting of "+name+" is now "+switchText(c.Colleagues.on))
+	}
+	if c.Language != nil {
 		if _, err := call(ctx, c.dataFlags, ops.DomainLanguage, admin.LanguageRequest{Domain: name, Language: c.Language.tag}); err != nil {
 			return err
 		}
@@ -142,6 +157,12 @@ func (c *domainListCmd) Run(ctx context.Context, io stdio) error {
 		header += " language"
 		for i, d := range list {
 			rows[i] = append(rows[i], cmp.Or(d.Language, "en"))
+		}
+	}
+	if slices.ContainsFunc(list, func(d admin.Domain) bool { return d.Colleagues }) {
+		header += " colleagues"
+		for i, d := range list {
+			rows[i] = append(rows[i], switchText(d.Colleagues))
 		}
 	}
 	return io.table(header, rows)

@@ -23,6 +23,8 @@ type initCmd struct {
 	Account  string     `help:"First account, such as alice@example.org. It also receives mail for postmaster, and becomes an operator if the cluster has no admin yet. The command prompts for the password, or reads it from standard input." placeholder:"ADDRESS"`
 	Hostmail string     `help:"Let cron and other programs on the host send mail as this new account, such as host@example.org." placeholder:"ADDRESS"`
 
+	Colleagues colleaguesArg `help:"Let the domain's users see each other's addresses and busy times, and file each other's invitations at once (at first: off). The flag alone means on." placeholder:"on|off"`
+
 	ACME      *bool  `name:"acme" negatable:"" help:"Obtain certificates automatically, from Let's Encrypt by default, and agree to the CA's terms of service. This also turns on port 80."`
 	ACMEEmail string `name:"acme-email" help:"Contact address to give to the CA." placeholder:"ADDRESS"`
 
@@ -61,6 +63,9 @@ type initResult struct {
 func (c *initCmd) Validate() error {
 	if len(c.Join) > 0 && c.Hostmail != "" {
 		return errors.New("--join cannot be used with --hostmail: covey hostmail enable applies to all nodes")
+	}
+	if len(c.Join) > 0 && c.Colleagues.given {
+		return errors.New("--join cannot be used with --colleagues: use covey domain set")
 	}
 	if len(c.Join) > 0 && (c.Domain != "" || c.Account != "") {
 		return errors.New("--join cannot be used with --domain or --account: the cluster already has its domains and accounts")
@@ -211,6 +216,9 @@ func (c *initCmd) complete(ctx context.Context, io stdio, cfg node.Config) (err 
 	}
 	if len(c.Join) == 0 {
 		if err := c.completeHostmail(q, cfg.Node.Data); err != nil {
+			return err
+		}
+		if err := c.completeColleagues(q, cfg.Node.Data); err != nil {
 			return err
 		}
 	}

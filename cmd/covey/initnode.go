@@ -47,6 +47,11 @@ func (c *initCmd) populate(ctx context.Context, io stdio, cfg node.Config, passw
 		}
 		r.Hostmail = c.Hostmail
 	}
+	if c.Colleagues.given {
+		if _, err := ops.DomainColleagues.Call(ctx, client, admin.ColleaguesRequest{Domain: r.Domain, Colleagues: c.Colleagues.on}); err != nil {
+			return err
+		}
+	}
 	if r.Operator, err = ensureOperator(ctx, client, c.Account); err != nil {
 		r.Notes = append(r.Notes, fmt.Sprintf("%s cannot log in to the console yet (%v): run covey role set %[1]s operator", c.Account, err))
 	}

@@ -28,13 +28,18 @@ type userCmd struct {
 	Share    userShareCmd    `cmd:"" help:"Give another account access to a mailbox, or change that access."`
 	Unshare  userUnshareCmd  `cmd:"" help:"Remove an account's access to a shared mailbox, and end its sessions there."`
 	Shares   userSharesCmd   `cmd:"" help:"List shared mailboxes and who has access to them."`
-	Link     userLinkCmd     `cmd:"" help:"Let a user of the OpenID Connect provider log in to an account."`
-	Unlink   userUnlinkCmd   `cmd:"" help:"Remove an account's links to OpenID Connect users, and end its sessions."`
-	Leave    userLeaveCmd    `cmd:"" help:"Show everything that someone who leaves has. With flags, disable the account, forward or answer its new mail, copy its mail to a colleague, and remove it once the copy is verified."`
-	Remove   userRemoveCmd   `cmd:"" help:"Remove an account. Its mail is deleted after the time set with covey cluster set --keep-deleted."`
-	Rename   userRenameCmd   `cmd:"" help:"Change an account's address. The old address becomes an alias."`
-	Move     userMoveCmd     `cmd:"" help:"Move an account to another shard while it stays in use."`
-	Import   userImportCmd   `cmd:"" help:"Create accounts from a CSV file, a Dovecot passwd-file or a plain list of addresses and passwords."`
+
+	ShareCalendar   userShareCalendarCmd   `cmd:"" help:"Give another account access to calendars, or change that access."`
+	UnshareCalendar userUnshareCalendarCmd `cmd:"" help:"Remove an account's access to another's calendars."`
+	CalendarShares  userCalendarSharesCmd  `cmd:"" help:"List shared calendars and who has access to them."`
+
+	Link   userLinkCmd   `cmd:"" help:"Let a user of the OpenID Connect provider log in to an account."`
+	Unlink userUnlinkCmd `cmd:"" help:"Remove an account's links to OpenID Connect users, and end its sessions."`
+	Leave  userLeaveCmd  `cmd:"" help:"Show everything that someone who leaves has. With flags, disable the account, forward or answer its new mail, copy its mail to a colleague, and remove it once the copy is verified."`
+	Remove userRemoveCmd `cmd:"" help:"Remove an account. Its mail is deleted after the time set with covey cluster set --keep-deleted."`
+	Rename userRenameCmd `cmd:"" help:"Change an account's address. The old address becomes an alias."`
+	Move   userMoveCmd   `cmd:"" help:"Move an account to another shard while it stays in use."`
+	Import userImportCmd `cmd:"" help:"Create accounts from a CSV file, a Dovecot passwd-file or a plain list of addresses and passwords."`
 }
 
 type userAddCmd struct {

@@ -134,6 +134,7 @@ func (a *testAPI) requests() (list []testRequest) {
 		"set_account_sender": `{"list":"block"}`,
 		"update_spam_filing": `{"filing":"off"}`,
 		"set_share":          `{"send_as":true}`,
+		"set_calendar_share": `{"read_only":true}`,
 		"update_account":     `{"disabled":true}`,
 		"update_settings":    `{"quota_bytes":1}`,
 		"update_domain":      `{"language":"de"}`,

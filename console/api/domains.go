@@ -32,10 +32,11 @@ type domain struct {
 	AliasOf          string `json:"alias_of,omitempty" doc:"For a domain alias, the domain that it stands for."`
 	RequireTwoFactor bool   `json:"require_two_factor"`
 	Language         string `json:"language" doc:"The language of notices to users who have not chosen one."`
+	Colleagues       bool   `json:"colleagues" doc:"Whether its users see each other's addresses and busy times, and have each other's invitations filed at once."`
 }
 
 func domainOf(d admin.Domain) domain {
-	return domain{Name: d.Name, Accounts: d.Accounts, Aliases: d.Aliases, AliasOf: d.AliasOf, RequireTwoFactor: d.RequireTwoFactor, Language: cmp.Or(d.Language, "en")}
+	return domain{Name: d.Name, Accounts: d.Accounts, Aliases: d.Aliases, AliasOf: d.AliasOf, RequireTwoFactor: d.RequireTwoFactor, Language: cmp.Or(d.Language, "en"), Colleagues: d.Colleagues}
 }
 
 type domainPath struct {
@@ -72,8 +73,9 @@ func (s *Server) getDomain(ctx context.Context, in *domainPath) (*response[domai
 }
 
 type newDomain struct {
-	Name    string `json:"name"`
-	AliasOf string `json:"alias_of,omitempty" doc:"Makes every address in this existing domain also work in the new one."`
+	Name       string `json:"name"`
+	AliasOf    string `json:"alias_of,omitempty" doc:"Makes every address in this existing domain also work in the new one."`
+	Colleagues bool   `json:"colleagues,omitempty"`
 }
 
 func (s *Server) createDomain(ctx context.Context, in *struct{ Body newDomain }) (*created[domain], error) {
@@ -81,6 +83,13 @@ func (s *Server) createDomain(ctx context.Context, in *struct{ Body newDomain })
 		return nil, err
 	}
 	d := domainOf(admin.Domain{Name: s.cfg.Control.DomainName(in.Body.Name)})
+	if in.Body.Colleagues {
+		if _, err := call(ctx, s, ops.DomainColleagues, admin.ColleaguesRequest{Domain: d.Name, Colleagues: true}); err != nil {
+			_, _ = call(ctx, s, ops.DomainRemove, admin.Name{Name: d.Name}) // so that the request can be repeated
+			return nil, err
+		}
+		d.Colleagues = true
+	}
 	if target := in.Body.AliasOf; target != "" {
 		if _, err := call(ctx, s, ops.AliasAdd, admin.Alias{Address: "@" + d.Name, Targets: []string{"@" + target}}); err != nil {
 			_, undoErr := call(ctx, s, ops.DomainRemove, admin.Name{Name: d.Name})
@@ -94,6 +103,7 @@ func (s *Server) createDomain(ctx context.Context, in *struct{ Body newDomain })
 type domainChange struct {
 	RequireTwoFactor *bool   `json:"require_two_factor,omitempty" doc:"Only operators can change it."`
 	Language         *string `json:"language,omitempty" doc:"A tag such as de. The default is en."`
+	Colleagues       *bool   `json:"colleagues,omitempty"`
 }
 
 type updateDomainInput struct {
@@ -110,6 +120,11 @@ func (s *Server) updateDomain(ctx context.Context, in *updateDomainInput) (*resp
 	}
 	if on := in.Body.RequireTwoFactor; on != nil {
 		if _, err := call(ctx, s, ops.DomainRequire, admin.RequireRequest{Domain: in.Domain, TwoFactor: *on}); err != nil {
+			return nil, err
+		}
+	}
+	if on := in.Body.Colleagues; on != nil {
+		if _, err := call(ctx, s, ops.DomainColleagues, admin.ColleaguesRequest{Domain: in.Domain, Colleagues: *on}); err != nil {
 			return nil, err
 		}
 	}

@@ -11,6 +11,7 @@ func (s *Server) addShares() {
 	handle(s, route{pattern: "GET /accounts/{address}/shares", id: "list_shares", summary: "List who has access to a mailbox, and the mailboxes that the account has access to", needs: admin.UserShares}, s.listShares)
 	handle(s, route{pattern: "PUT /accounts/{address}/shares/{delegate}", id: "set_share", summary: "Give another account access to a mailbox, or change that access", needs: admin.UserShare}, s.setShare)
 	handle(s, route{pattern: "DELETE /accounts/{address}/shares/{delegate}", id: "delete_share", summary: "Remove an account's access to a mailbox", needs: admin.UserUnshare}, s.deleteShare)
+	calendarShareRoutes{s}.add()
 }
 
 type share struct {

@@ -79,6 +79,7 @@ type Domain struct {
 
 	RequireTwoFactor bool   `json:"require_two_factor,omitempty"` // its accounts must use two-factor authentication
 	Language         string `json:"language,omitempty"`           // of notices to users who have not chosen one; empty for English
+	Colleagues       bool   `json:"colleagues,omitempty"`         // see ColleaguesRequest
 }
 
 // DomainLanguage is the operation that sets a domain's default language.

@@ -235,7 +235,7 @@ func isLoggable(field string) bool {
 		"postmaster", "untried", "hold", "shard", "survivors", "force", "first",
 		"issuer", "subject", "client_id", "noPassword", "delegate", "read_only", "send_as",
 		"role", "domains", "expires", "two_factor", "change", "deliveries", "from", "all", "limit", "rate", "erase",
-		"hourly", "daily", "bounces", "author", "sent_by", "language",
+		"hourly", "daily", "bounces", "author", "sent_by", "language", "colleagues", "calendar",
 		"kind", "match", "via", "tls", "clients", "account", "replace":
 		return true
 	}

@@ -16,6 +16,7 @@ func domainOperations(svc *domains.Service) []row {
 		newRow(ops.DomainRemove, changesDirectory, byName(noResult(svc.RemoveDomain)), nil),
 		newRow(ops.DomainList, reads, noRequest(svc.Domains), ownDomains),
 		newRow(ops.DomainLanguage, changesDirectory, noResult(svc.SetLanguage), checking[admin.Done]((*scope).domain, languageDomain)),
+		newRow(ops.DomainColleagues, changesDirectory, noResult(svc.SetColleagues), checking[admin.Done]((*scope).domain, colleaguesDomain)),
 		newRow(ops.DomainDNS, reads, svc.DomainDNS, checking[admin.DNSAnswer]((*scope).domain, dnsDomain)),
 		newRow(ops.KeyList, reads, byName(svc.Keys), ownKeys),
 		newRow(ops.KeyImport, changesDirectory, svc.ImportKey, checking[admin.Key]((*scope).domain, keyDomain)),
@@ -52,6 +53,8 @@ func diagnoseOwnDomains(ctx context.Context, d *scope, r admin.DiagnoseRequest, 
 func dnsDomain(r admin.DNSRequest) string { return r.Domain }
 
 func languageDomain(r admin.LanguageRequest) string { return r.Domain }
+
+func colleaguesDomain(r admin.ColleaguesRequest) string { return r.Domain }
 
 func keyDomain(r admin.KeyRequest) string { return r.Domain }
 

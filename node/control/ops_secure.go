@@ -50,7 +50,12 @@ func secureOwnUser(ctx context.Context, d *scope, r admin.SecureRequest, op Oper
 		if err != nil {
 			return admin.Secured{}, err
 		}
-		if slices.ContainsFunc(shares, func(s admin.Share) bool { return d.foreign(s.Delegate) }) {
+		calendars, err := d.s.users.CalendarShares(ctx, r.Address)
+		if err != nil {
+			return admin.Secured{}, err
+		}
+		foreignCalendar := slices.ContainsFunc(calendars, func(s admin.CalendarShare) bool { return d.foreign(s.Delegate) })
+		if foreignCalendar || slices.ContainsFunc(shares, func(s admin.Share) bool { return d.foreign(s.Delegate) }) {
 			return admin.Secured{}, covey.Errorf(covey.Denied, "%w",
 				covey.Bound("only an operator can remove a share with another domain; secure the account without removing shares"))
 		}

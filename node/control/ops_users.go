@@ -27,6 +27,9 @@ func (s *Server) userOperations(svc *users.Service) []row {
 		newRow(ops.UserShare, changesDirectory, svc.Share, shareInScope),
 		newRow(ops.UserUnshare, changesDirectory, noResult(svc.Unshare), unshareInScope),
 		newRow(ops.UserShares, reads, byName(svc.Shares), sharesInScope),
+		newRow(ops.CalendarGrant, changesDirectory, svc.ShareCalendar, calendarInScope[admin.CalendarShare]),
+		newRow(ops.CalendarRevoke, changesDirectory, noResult(svc.UnshareCalendar), calendarInScope[admin.Done]),
+		newRow(ops.CalendarShares, reads, byName(svc.CalendarShares), calendarSharesInScope),
 		newRow(ops.UserRemoved, reads, svc.RemovedUsers, ownRemoved),
 		newRow(ops.UserRevive, changesDirectory, svc.ReviveUser, reviveOwnUser),
 		newRow(ops.UserRename, changesDirectory, svc.RenameUser, renameOwnUser),
@@ -183,6 +186,25 @@ func sharesInScope(ctx context.Context, d *scope, r admin.Name, op Operation[adm
 	}
 	list, err := op(ctx, r)
 	return slices.DeleteFunc(list, func(s admin.Share) bool {
+		return !d.ownsAddress(s.Address) || !d.ownsAddress(s.Delegate)
+	}), err
+}
+
+func calendarInScope[Resp any](ctx context.Context, d *scope, r admin.CalendarShare, op Operation[admin.CalendarShare, Resp]) (none Resp, _ error) {
+	if err := d.share(ctx, r.Address, r.Delegate); err != nil {
+		return none, err
+	}
+	return op(ctx, r)
+}
+
+func calendarSharesInScope(ctx context.Context, d *scope, r admin.Name, op Operation[admin.Name, []admin.CalendarShare]) ([]admin.CalendarShare, error) {
+	if r.Name != "" {
+		if err := d.address(ctx, r.Name); err != nil {
+			return nil, err
+		}
+	}
+	list, err := op(ctx, r)
+	return slices.DeleteFunc(list, func(s admin.CalendarShare) bool {
 		return !d.ownsAddress(s.Address) || !d.ownsAddress(s.Delegate)
 	}), err
 }

@@ -264,7 +264,7 @@ var errDelegateElsewhere = covey.Errorf(covey.Denied, "%w",
 	covey.Bound("only an operator can do that, because the account has access to a mailbox that you do not manage"))
 
 // changeLogin is changeAddress for a change that could let the domain admin log in as the account.
-// That would also open the mailboxes shared with it, so the admin must be able to open those anyway.
+// That would also open the mailboxes and calendars shared with it, so the admin must be able to open those anyway.
 func (d *scope) changeLogin(ctx context.Context, name string) error {
 	if err := d.changeAddress(ctx, name); err != nil {
 		return err
@@ -277,8 +277,15 @@ func (d *scope) changeLogin(ctx context.Context, name string) error {
 	} else if err != nil {
 		return err
 	}
+	var owners []covey.AccountID
 	for _, share := range dir.SharedWith(a.ID) {
-		owner, err := dir.ByID(ctx, share.Owner)
+		owners = append(owners, share.Owner)
+	}
+	for _, share := range directory.CalendarsOf(dir).SharedWith(a.ID) {
+		owners = append(owners, share.Owner)
+	}
+	for _, id := range owners {
+		owner, err := dir.ByID(ctx, id)
 		if err != nil {
 			return err
 		}

@@ -185,6 +185,7 @@ func (s *Server) addAccountServices(cfg Config) {
 		Logger:          s.log,
 	})
 	s.users = users.New(users.Config{
+		Transfer:    s.transfers.Transfer,
 		Self:        cfg.Folder.ID,
 		Links:       cfg.Links,
 		Replicas:    cfg.Replicas,

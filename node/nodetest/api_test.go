@@ -232,7 +232,10 @@ var apiBodies = map[string]string{
 	"import_accounts": `{"file":"Email,Name\nimported@example.org,New\n"}`,
 	"change_accounts": `{"action":"disable","addresses":["u0@example.org"]}`,
 	"set_share":       `{"send_as":true}`,
-	"create_domain":   `{"name":"new.example"}`, "update_domain": `{"require_two_factor":true}`,
+
+	"set_calendar_share": `{"read_only":true}`,
+
+	"create_domain": `{"name":"new.example"}`, "update_domain": `{"require_two_factor":true}`,
 	"create_account": `{"address":"new@example.org","password":"a long password"}`, "update_account": `{"disabled":true}`,
 	"set_password": `{"password":"a long password"}`, "set_role": `{"role":"operator"}`,
 	"rename_account": `{"address":"mine@other.example"}`, "move_account": `{"shard":1}`,

@@ -171,3 +171,11 @@ const (
 	RouteRemove Op[admin.RouteKey, admin.RouteChange]     = admin.RouteRemove
 	RouteTest   Op[admin.RouteQuery, admin.RoutePath]     = admin.RouteTest
 )
+
+// Access to calendars.
+const (
+	DomainColleagues Op[admin.ColleaguesRequest, admin.Done]      = admin.DomainColleagues
+	CalendarGrant    Op[admin.CalendarShare, admin.CalendarShare] = admin.CalendarGrant
+	CalendarRevoke   Op[admin.CalendarShare, admin.Done]          = admin.CalendarRevoke
+	CalendarShares   Op[admin.Name, []admin.CalendarShare]        = admin.CalendarShares
+)

@@ -88,6 +88,7 @@ func readDomain(t *table) Domain {
 		Name:             field(t, "name", validString(covey.ParseDomain)),
 		RequireTwoFactor: field(t, "require_two_factor", boolean),
 		Language:         field(t, "language", validString(i18n.Parse)),
+		Colleagues:       field(t, "colleagues", boolean),
 	}
 }
 

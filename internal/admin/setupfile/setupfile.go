@@ -58,6 +58,7 @@ type Domain struct {
 	Name             Field[string]
 	RequireTwoFactor Field[bool]
 	Language         Field[string]
+	Colleagues       Field[bool]
 }
 
 // An Account is an [[account]] table.

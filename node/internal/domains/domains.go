@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/dnscheck"
 )
@@ -23,6 +24,11 @@ func (s *Service) RemoveDomain(ctx context.Context, name string) error {
 	return err
 }
 
+// SetColleagues sets whether a domain's users are colleagues.
+func (s *Service) SetColleagues(ctx context.Context, r admin.ColleaguesRequest) error {
+	return directory.CalendarsOf(s.cfg.Directory).SetColleagues(ctx, directory.SetColleagues{Domain: r.Domain, On: r.Colleagues})
+}
+
 // SetLanguage sets a domain's default language.
 func (s *Service) SetLanguage(ctx context.Context, r admin.LanguageRequest) error {
 	return s.cfg.Directory.Languages().Set(ctx, r.Domain, r.Language)
@@ -39,6 +45,7 @@ func (s *Service) Domains(context.Context) []admin.Domain {
 			AliasOf:          s.cfg.Directory.AliasOf(d.Name),
 			RequireTwoFactor: s.cfg.Directory.DomainRequiresTwoFactor(d.Name),
 			Language:         s.cfg.Directory.Languages().Of(d.Name),
+			Colleagues:       directory.CalendarsOf(s.cfg.Directory).ColleaguesSetting(d.Name),
 		})
 	}
 	return list

@@ -68,7 +68,7 @@ func (s *Service) Leaving(ctx context.Context, name string) (l admin.Leaving, er
 	return l, nil
 }
 
-// memberships lists an account's role, its lists, and the mailboxes that are shared with it.
+// memberships lists an account's role, its lists, and the mailboxes and calendars that are shared with it.
 func (s *Service) memberships(ctx context.Context, a directory.Account) ([]admin.AccountSetting, error) {
 	list := []admin.AccountSetting{}
 	add := func(kind admin.SettingKind, detail string) {
@@ -100,6 +100,7 @@ func (s *Service) memberships(ctx context.Context, a directory.Account) ([]admin
 			add(admin.SettingAccess, rights+" to the mailbox of "+share.Address+map[bool]string{true: ", and can send as it"}[share.SendAs])
 		}
 	}
+	list = append(list, s.cfg.Secure.CalendarAccess(ctx, a.ID)...)
 	return list, cmp.Or(aliasesErr, everyoneErr, sendersErr, err)
 }
 

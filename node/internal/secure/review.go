@@ -68,7 +68,7 @@ func (s *Service) settings(ctx context.Context, c directory.Credentials) (list [
 	}
 	links, shares := c.Identities(), s.dir.SharesOf(c.ID)
 	var times map[string]time.Time
-	if len(links)+len(shares) > 0 {
+	if len(links)+len(shares)+len(directory.CalendarsOf(s.dir).SharesOf(c.ID)) > 0 {
 		times = s.auditedTimes(c.Address)
 	}
 	for _, link := range links {
@@ -84,6 +84,7 @@ func (s *Service) settings(ctx context.Context, c directory.Credentials) (list [
 			add(admin.SettingAccess, "can "+describeRights(share.Rights)+" in the mailbox of "+owner.Address.String(), time.Time{})
 		}
 	}
+	list = append(list, s.calendarShares(ctx, c.ID, times)...)
 	if s.dir.IsAdmin(c.ID) {
 		add(admin.SettingAccess, "is an administrator; check the audit log for its changes", time.Time{})
 	}
@@ -92,6 +93,38 @@ func (s *Service) settings(ctx context.Context, c directory.Credentials) (list [
 	}
 	stored, err := s.callLeader(ctx, c.Account, request{})
 	return append(list, stored...), cmp.Or(passwordsErr, err)
+}
+
+// calendarShares lists the calendar shares by and to an account. The times are those of auditedTimes.
+func (s *Service) calendarShares(ctx context.Context, id covey.AccountID, times map[string]time.Time) (list []admin.AccountSetting) {
+	for _, share := range directory.CalendarsOf(s.dir).SharesOf(id) {
+		if delegate, err := s.dir.ByID(ctx, share.Delegate); err == nil {
+			address := delegate.Address.String()
+			list = append(list, admin.AccountSetting{Kind: admin.SettingShare, Detail: address + " " + describeCalendarShare(share), Changed: times[address]})
+		}
+	}
+	return append(list, s.CalendarAccess(ctx, id)...)
+}
+
+// CalendarAccess lists the calendars that are shared with an account.
+func (s *Service) CalendarAccess(ctx context.Context, id covey.AccountID) (list []admin.AccountSetting) {
+	for _, share := range directory.CalendarsOf(s.dir).SharedWith(id) {
+		if owner, err := s.dir.ByID(ctx, share.Owner); err == nil {
+			list = append(list, admin.AccountSetting{Kind: admin.SettingAccess, Detail: describeCalendarShare(share) + " of " + owner.Address.String()})
+		}
+	}
+	return list
+}
+
+func describeCalendarShare(share directory.CalendarShare) string {
+	right := "can read"
+	if share.Edit {
+		right = "can edit"
+	}
+	if share.Calendar == "" {
+		return right + " all calendars"
+	}
+	return right + " a calendar"
 }
 
 // auditedTimes returns when an account was last linked to each subject and shared with each delegate, as
@@ -105,7 +138,8 @@ func (s *Service) auditedTimes(addr covey.Address) map[string]time.Time {
 		}
 		for _, e := range entries {
 			before = e.ID
-			if e.Operation != admin.UserLink && e.Operation != admin.UserShare || e.Outcome != directory.AuditOK || !strings.EqualFold(e.Target, addr.String()) {
+			grants := e.Operation == admin.UserLink || e.Operation == admin.UserShare || e.Operation == admin.CalendarGrant
+			if !grants || e.Outcome != directory.AuditOK || !strings.EqualFold(e.Target, addr.String()) {
 				continue
 			}
 			var fields struct{ Subject, Delegate string }

@@ -192,15 +192,21 @@ func (r *run) removeSecondFactor(ctx context.Context, c directory.Credentials) (
 
 func (r *run) removeShares(ctx context.Context, c directory.Credentials) (result, error) {
 	shares := r.dir.SharesOf(c.ID)
+	calendars := directory.CalendarsOf(r.dir).SharesOf(c.ID)
 	if !r.req.RemoveShares {
-		return notRequested(admin.SettingShare, len(shares)), nil
+		return notRequested(admin.SettingShare, len(shares)+len(calendars)), nil
 	}
 	for _, share := range shares {
 		if err := r.dir.RemoveShare(ctx, c.ID, share.Delegate); err != nil {
 			return result{}, err
 		}
 	}
-	return r.removed(admin.SettingShare, len(shares)), nil
+	for _, share := range calendars {
+		if err := directory.CalendarsOf(r.dir).RemoveShare(ctx, share); err != nil {
+			return result{}, err
+		}
+	}
+	return r.removed(admin.SettingShare, len(shares)+len(calendars)), nil
 }
 
 func (r *run) endForwarding(ctx context.Context, c directory.Credentials) (result, error) {

@@ -36,6 +36,7 @@ func (p *plan) planDomains(ctx context.Context, list []setupfile.Domain) {
 		}
 		p.planTwoFactor(ctx, name, d.RequireTwoFactor)
 		p.planLanguage(ctx, name, d.Language)
+		p.planColleagues(ctx, name, d.Colleagues)
 	}
 }
 
@@ -60,6 +61,19 @@ func (p *plan) planLanguage(ctx context.Context, domain string, want setupfile.F
 	p.validate(ctx, want.Line, func(ctx context.Context) error { return languages.Set(ctx, domain, tag) })
 	change := setupfile.Change{Line: want.Line, Action: setupfile.Set, Kind: setupfile.KindDomain, Name: domain, Detail: difference("language", current, tag)}
 	addStep(p, change, ops.DomainLanguage, admin.LanguageRequest{Domain: domain, Language: tag})
+}
+
+func (p *plan) planColleagues(ctx context.Context, domain string, want setupfile.Field[bool]) {
+	calendars := directory.CalendarsOf(p.Directory)
+	current := calendars.ColleaguesSetting(domain)
+	if !want.IsSet() || want.Value == current {
+		return
+	}
+	p.validate(ctx, want.Line, func(ctx context.Context) error {
+		return calendars.SetColleagues(ctx, directory.SetColleagues{Domain: domain, On: want.Value})
+	})
+	change := setupfile.Change{Line: want.Line, Action: setupfile.Set, Kind: setupfile.KindDomain, Name: domain, Detail: difference("colleagues", current, want.Value)}
+	addStep(p, change, ops.DomainColleagues, admin.ColleaguesRequest{Domain: domain, Colleagues: want.Value})
 }
 
 // isLocal reports whether a domain exists or is about to be created.

@@ -82,7 +82,7 @@ func (h *history) add(d *directory.Service, e directory.AuditEntry) {
 		}
 	case strings.Contains(e.Target, "@"):
 		h.byHand[nameOf(canonical(d.DomainName, e.Target))] = true
-	case e.Operation == admin.DomainRemove || e.Operation == admin.DomainRequire || e.Operation == admin.DomainLanguage:
+	case e.Operation == admin.DomainRemove || e.Operation == admin.DomainRequire || e.Operation == admin.DomainLanguage || e.Operation == admin.DomainColleagues:
 		h.byHand[d.DomainName(e.Target)] = true
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/secure"
 	"github.com/covey-mail/covey/node/internal/undelete"
 	"github.com/covey-mail/covey/node/route"
+	"github.com/covey-mail/covey/transfer"
 )
 
 // A Config holds the dependencies of a Service. All fields but NearlyFull are required.
@@ -29,6 +30,7 @@ type Config struct {
 	Directory *directory.Service
 	Table     *route.Table
 	Logon     *logon.Service
+	Transfer  transfer.CallFunc
 
 	Peers       *peers.Client
 	Undelete    *undelete.Service

@@ -71,6 +71,9 @@ func createAccounts(ctx context.Context, c *admin.Client) error {
 	if _, err := ops.DomainAdd.Call(ctx, c, admin.Name{Name: Domain}); err != nil {
 		return err
 	}
+	if _, err := ops.DomainColleagues.Call(ctx, c, admin.ColleaguesRequest{Domain: Domain, Colleagues: true}); err != nil {
+		return err
+	}
 	if _, err := ops.UserAdd.Call(ctx, c, admin.UserRequest{Address: support, NoPassword: true}); err != nil {
 		return err
 	}
@@ -80,6 +83,9 @@ func createAccounts(ctx context.Context, c *admin.Client) error {
 		}
 		profile := admin.UserRequest{Address: user.address, Info: map[string]string{"name": user.name}}
 		if _, err := ops.UserSet.Call(ctx, c, profile); err != nil {
+			return err
+		}
+		if _, err := ops.CalendarGrant.Call(ctx, c, admin.CalendarShare{Address: support, Delegate: user.address}); err != nil {
 			return err
 		}
 		if _, err := ops.UserShare.Call(ctx, c, admin.Share{Address: support, Delegate: user.address, SendAs: true}); err != nil {

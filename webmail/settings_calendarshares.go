@@ -1,0 +1,171 @@
+package webmail
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/service/collection"
+)
+
+// CalendarSharing changes calendar shares, and records in the audit log that the user did so.
+type CalendarSharing interface {
+	// ShareCalendar grants access or changes it.
+	ShareCalendar(ctx context.Context, user directory.Account, remote netip.Addr, share directory.CalendarShare) error
+
+	// UnshareCalendar ends a share for its owner or its delegate. It returns covey.NotFound if there is none.
+	UnshareCalendar(ctx context.Context, user directory.Account, remote netip.Addr, share directory.CalendarShare) error
+}
+
+// allCalendars is the form's value for a share of all calendars. It is not a collectionID.
+const allCalendars = "*"
+
+// A calendarSharesHandler manages the calendar shares by and to the user.
+type calendarSharesHandler struct{ *request }
+
+type calendarSharesPage struct {
+	Granted, Received []calendarShareRow
+	Calendars         []collectionRow
+	Form              calendarShareForm
+	Problem           string
+	Closed            bool // only an administrator can add shares
+}
+
+type calendarShareRow struct {
+	ID, Title string
+	Address   string // of the other account
+	Edit      bool
+}
+
+type calendarShareForm struct {
+	Calendar, Address string
+	Edit              bool
+}
+
+func calendarShareID(s directory.CalendarShare) string {
+	return fmt.Sprintf("%d:%d:%s", s.Owner, s.Delegate, s.Calendar)
+}
+
+func (v calendarSharesHandler) shares() []directory.CalendarShare {
+	rights := directory.CalendarsOf(v.s.cfg.Directory)
+	return append(rights.SharesOf(v.account.ID), rights.SharedWith(v.account.ID)...)
+}
+
+func (v calendarSharesHandler) show() error {
+	return v.showPage(http.StatusOK, calendarSharesPage{Form: calendarShareForm{Calendar: v.r.FormValue("calendar")}})
+}
+
+func (v calendarSharesHandler) showPage(status int, page calendarSharesPage) error {
+	if !feature.Collections.On(v.s.cfg.Directory.Level()) {
+		return collectionsHandler(v).showCollections()
+	}
+	list, err := v.s.cfg.Calendars.For(v.account).List(v.r.Context())
+	if err != nil {
+		return err
+	}
+	type calendar struct {
+		owner covey.AccountID
+		name  string
+	}
+	titles := make(map[calendar]string)
+	for _, c := range list {
+		title := collectionsHandler(v).titleOf(c.Key, c.Properties.Title)
+		titles[calendar{c.Owner.ID, c.Key.Name}] = title
+		if !c.Shared {
+			page.Calendars = append(page.Calendars, collectionRow{ID: collectionID(c.Key), Title: title})
+		}
+	}
+	for _, share := range v.shares() {
+		other, rows := share.Delegate, &page.Granted
+		if other == v.account.ID {
+			other, rows = share.Owner, &page.Received
+		}
+		a, err := v.s.cfg.Directory.ByID(v.r.Context(), other)
+		if errors.Is(err, covey.NotFound) {
+			continue // removed meanwhile
+		} else if err != nil {
+			return err
+		}
+		title := v.lang.T("All calendars")
+		if share.Calendar != "" {
+			title = cmp.Or(titles[calendar{share.Owner, share.Calendar}], v.lang.T("Calendar"))
+		}
+		*rows = append(*rows, calendarShareRow{calendarShareID(share), title, a.Address.String(), share.Edit})
+	}
+	page.Closed = v.s.cfg.CalendarSharing == nil || v.s.cfg.HideColleagues
+	return securityHandler(v).renderWithConfirmation(status, "settings-calendars-sharing", page)
+}
+
+func (v calendarSharesHandler) change() error {
+	if err := v.parseForm(); err != nil {
+		return err
+	}
+	form := v.r.PostForm
+	// A shared calendar appears on the delegate's devices unasked, so strangers could use it for spam.
+	if v.s.cfg.CalendarSharing == nil || v.s.cfg.HideColleagues && !form.Has("end") {
+		return userError{Status: http.StatusForbidden, Text: v.lang.T("Only your administrator can share calendars.")}
+	}
+	if form.Has("end") {
+		return v.end(form.Get("end"))
+	}
+	entered := calendarShareForm{form.Get("calendar"), strings.TrimSpace(form.Get("delegate")), form.Get("access") == "edit"}
+	problem, err := v.grant(entered)
+	if err != nil {
+		return err
+	}
+	if problem != "" {
+		return v.showPage(http.StatusBadRequest, calendarSharesPage{Form: entered, Problem: problem})
+	}
+	return v.saved(v.lang.T("Settings saved."))
+}
+
+// end needs no password, so that nothing delays locking someone out.
+func (v calendarSharesHandler) end(id string) error {
+	shares := v.shares()
+	if i := slices.IndexFunc(shares, func(s directory.CalendarShare) bool { return calendarShareID(s) == id }); i >= 0 {
+		err := v.s.cfg.CalendarSharing.UnshareCalendar(v.r.Context(), v.account, v.client.Remote, shares[i])
+		if err != nil && !errors.Is(err, covey.NotFound) {
+			return err
+		}
+	}
+	return v.saved(v.lang.T("Access removed."))
+}
+
+// grant applies the form, or returns the reason for rejecting it.
+func (v calendarSharesHandler) grant(form calendarShareForm) (problem string, _ error) {
+	ctx := v.r.Context()
+	address, problem, err := securityHandler(v).confirmDelegate(form.Address, false)
+	if problem != "" || err != nil {
+		return problem, err
+	}
+	delegate, err := v.s.cfg.Directory.Credentials(ctx, address)
+	if errors.Is(err, covey.NotFound) {
+		return v.lang.T("There is no account {address}. Enter the address that the person logs in with.", address.String()), nil
+	} else if err != nil {
+		return "", err
+	}
+	share := directory.CalendarShare{Owner: v.account.ID, Delegate: delegate.ID, Edit: form.Edit}
+	if form.Calendar != allCalendars {
+		key, err := parseCollectionID(form.Calendar)
+		if err != nil || key.Kind != collection.Calendar {
+			return "", collection.ErrNoCollection
+		}
+		if _, err := collectionsHandler(v).store().Collection(ctx, key); err != nil {
+			return "", err
+		}
+		share.Calendar = key.Name
+	}
+	err = v.s.cfg.CalendarSharing.ShareCalendar(ctx, v.account, v.client.Remote, share)
+	if errors.Is(err, covey.Limit) {
+		return v.lang.T("The limit on shared calendars has been reached."), nil
+	}
+	return "", err
+}

@@ -77,6 +77,7 @@ type pageData struct {
 	Language string // from account.Preferences
 	Pane     bool   // from account.Preferences
 	Settings []tab  // set on settings pages
+	Calendar bool   // link to the calendar
 	Later    int    // the number of scheduled messages
 
 	Confirm confirmation // set on pages that ask for the current password
@@ -84,6 +85,7 @@ type pageData struct {
 	KeepDeleted string // how long deleted mail can be recovered, such as "7 days"; empty if it cannot
 
 	lang    *i18n.Language // set by the renderer
+	style   template.CSS   // the content of the page's only style element, if it has one
 	partial bool           // render only the parts that a live update replaces
 }
 
@@ -208,6 +210,9 @@ func (rd *renderer) render(w http.ResponseWriter, r *http.Request, status int, v
 		b = *bytes.NewBuffer(prefixLinks(b.Bytes(), template.HTMLEscapeString(v.Prefix)))
 	}
 	display.Page(w.Header())
+	if v.style != "" {
+		allowStyle(w.Header(), v.style)
+	}
 	rd.reply(w, r, status, &b)
 }
 
@@ -318,6 +323,7 @@ func (v *request) render(status int, current string, p pageData) error {
 		saveViewOptions(v, prefs)
 	}
 	p.Can = v.session.Can()
+	p.Calendar = v.s.hasCalendar()
 	p.Later = len(v.scheduler().scheduledMessages())
 	p.KeepDeleted = periodText(v.lang, v.mail.KeepDeleted())
 	p.Zone, p.Language, p.Pane = prefs.Zone, prefs.Language, prefs.Pane

@@ -80,6 +80,10 @@ var routes = map[string]func(*request) error{
 	"POST /attach": on(draftHandler.attach),
 	"GET /people":  on(contactsHandler.suggest),
 
+	"GET /calendar":        on(calendarHandler.showCalendar),
+	"GET /calendar/search": on(calendarHandler.search),
+	"POST /calendar/show":  on(calendarHandler.setVisible),
+
 	"GET /contacts":         on(contactsHandler.showContacts),
 	"POST /contacts":        on(contactsHandler.changeContact),
 	"GET /contacts/photo":   on(contactsHandler.servePhoto),

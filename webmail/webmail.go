@@ -126,6 +126,7 @@ type Config struct {
 
 	Undo time.Duration // default undo-send period; 0 turns it off
 
+	HideCalendar   bool // another server has the users' calendars
 	HideColleagues bool // do not suggest the other accounts in a user's domain as recipients
 
 	Zone   *time.Location   // default time zone for pages; nil means the host's

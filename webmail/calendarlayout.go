@@ -1,0 +1,214 @@
+package webmail
+
+import (
+	"cmp"
+	"html/template"
+	"slices"
+	"time"
+)
+
+// What does not fit within these limits is counted in a link to a more detailed view.
+const (
+	maxLanes       = 4 // bars above each other, in a week or a month
+	maxDayLanes    = 8
+	maxWeekColumns = 4 // events side by side
+	maxDayColumns  = 12
+)
+
+// minBoxMinutes is the height of the shortest box, which has room for one line.
+const minBoxMinutes = 30
+
+// A gridRow is a run of days. Bars lie across days, and boxes are within the hours of one day.
+type gridRow struct {
+	Days  []gridColumn
+	Bars  []template.HTML
+	Class string
+}
+
+type gridColumn struct {
+	Date  time.Time
+	Class string
+	Boxes []template.HTML
+	More  int // events that do not fit
+}
+
+type agendaDay struct {
+	Date   time.Time
+	Events []template.HTML
+}
+
+// A gridBox is the part of an event that is on one day.
+type gridBox struct {
+	event                 *gridEvent
+	top, bottom           int // minutes
+	column, span, columns int
+}
+
+func (e *gridEvent) firstDay() time.Time { return e.start.Truncate(gridDay) }
+
+func (e *gridEvent) lastDay() time.Time {
+	if !e.end.After(e.start) {
+		return e.firstDay()
+	}
+	return e.end.Add(-time.Second).Truncate(gridDay)
+}
+
+func (e *gridEvent) isLong() bool { return e.allDay || e.end.Sub(e.start) >= gridDay }
+
+// days returns the first and last of n days from start that e touches. If there are none, first > last.
+func (e *gridEvent) days(start time.Time, n int) (first, last int) {
+	return max(0, int(e.firstDay().Sub(start)/gridDay)), min(n-1, int(e.lastDay().Sub(start)/gridDay))
+}
+
+func compareGridEvents(a, b *gridEvent) int {
+	if order := a.start.Compare(b.start); order != 0 {
+		return order
+	}
+	return cmp.Or(b.end.Compare(a.end), cmp.Compare(a.title, b.title), cmp.Compare(a.name, b.name))
+}
+
+// arrange fills the page with events.
+func (p *calendarPage) arrange(events []*gridEvent) {
+	slices.SortFunc(events, compareGridEvents)
+	switch p.View {
+	case "agenda":
+		for day := p.start; day.Before(p.end); day = day.Add(gridDay) {
+			for _, e := range events {
+				if first, last := e.days(day, 1); first <= last {
+					p.addToAgenda(day, e)
+				}
+			}
+		}
+	case "month":
+		for day := p.start; day.Before(p.end); day = day.Add(7 * gridDay) {
+			p.Rows = append(p.Rows, p.barRow(events, day, 7, maxLanes))
+		}
+	case "week":
+		p.arrangeHours(events, 7, maxLanes, maxWeekColumns)
+	case "day":
+		p.arrangeHours(events, 1, maxDayLanes, maxDayColumns)
+	}
+}
+
+func (p *calendarPage) addToAgenda(day time.Time, e *gridEvent) {
+	if p.size > maxGridHTML {
+		p.noteFull()
+		return
+	}
+	if len(p.Agenda) == 0 || !p.Agenda[len(p.Agenda)-1].Date.Equal(day) {
+		p.Agenda = append(p.Agenda, agendaDay{Date: day})
+	}
+	last := &p.Agenda[len(p.Agenda)-1]
+	last.Events = append(last.Events, p.eventLink(e, "", p.eventTimes(e)))
+}
+
+// barRow puts each of the sorted events into the first lane that is free on its days.
+func (p *calendarPage) barRow(events []*gridEvent, start time.Time, days, lanes int) gridRow {
+	row := gridRow{Days: make([]gridColumn, days)}
+	for i := range row.Days {
+		row.Days[i] = gridColumn{Date: start.AddDate(0, 0, i), Class: p.Style.number("x", i)}
+	}
+	freeFrom := make([]int, lanes)
+	used := 0
+	for _, e := range events {
+		first, last := e.days(start, days)
+		if first > last {
+			continue
+		}
+		lane := slices.IndexFunc(freeFrom, func(day int) bool { return day <= first })
+		if lane < 0 {
+			for i := first; i <= last; i++ {
+				row.Days[i].More++
+			}
+			continue
+		}
+		freeFrom[lane] = last + 1
+		used = max(used, lane+1)
+		class := p.Style.number("x", first) + p.Style.number("w", last-first+1) + p.Style.number("y", lane)
+		if !e.isLong() && first == last {
+			class += " cal-dot"
+		}
+		if e.lastDay().After(row.Days[last].Date) {
+			class += " cal-cut"
+		}
+		label := ""
+		if !e.allDay && !e.start.Before(start) {
+			label = p.clock(e.start)
+		}
+		row.Bars = append(row.Bars, p.eventLink(e, class, label))
+	}
+	row.Class = p.Style.number("days", days) + p.Style.number("lanes", used+1)
+	return row
+}
+
+func (p *calendarPage) arrangeHours(events []*gridEvent, days, lanes, columns int) {
+	var long []*gridEvent
+	boxes := make([][]gridBox, days)
+	const dayMinutes = 24 * 60
+	for _, e := range events {
+		if e.isLong() {
+			long = append(long, e)
+			continue
+		}
+		first, last := e.days(p.start, days)
+		for i := first; i <= last; i++ {
+			day := p.start.AddDate(0, 0, i)
+			top := min(max(0, int(e.start.Sub(day).Minutes())), dayMinutes-minBoxMinutes)
+			bottom := min(max(top+minBoxMinutes, int(e.end.Sub(day).Minutes())), dayMinutes)
+			boxes[i] = append(boxes[i], gridBox{event: e, top: top, bottom: bottom})
+		}
+	}
+	row := p.barRow(long, p.start, days, lanes)
+	row.Class += p.Style.number("now", p.Now.Hour()*60+p.Now.Minute())
+	for i := range row.Days {
+		day := &row.Days[i]
+		placed := packBoxes(boxes[i], columns)
+		day.More += len(boxes[i]) - len(placed)
+		for _, b := range placed {
+			class := p.Style.number("y", b.top) + p.Style.number("h", b.bottom-b.top)
+			class += p.Style.number("x", b.column) + p.Style.number("w", b.span) + p.Style.number("of", b.columns)
+			if b.event.lastDay().After(day.Date) {
+				class += " cal-cut"
+			}
+			day.Boxes = append(day.Boxes, p.eventLink(b.event, class, p.eventTimes(b.event)))
+		}
+	}
+	p.Rows = []gridRow{row}
+}
+
+// packBoxes puts overlapping boxes side by side, and returns those that fit. They must be sorted by top.
+func packBoxes(boxes []gridBox, maxColumns int) (placed []gridBox) {
+	freeFrom := make([]int, maxColumns)
+	group := 0 // the index of the first box after the latest gap
+	for _, b := range boxes {
+		if b.top >= slices.Max(freeFrom) {
+			widenBoxes(placed[group:])
+			group = len(placed)
+		}
+		b.column = slices.IndexFunc(freeFrom, func(minute int) bool { return minute <= b.top })
+		if b.column >= 0 {
+			freeFrom[b.column] = b.bottom
+			placed = append(placed, b)
+		}
+	}
+	widenBoxes(placed[group:])
+	return placed
+}
+
+// widenBoxes divides a day's width among a group, and extends each box up to its neighbor.
+func widenBoxes(group []gridBox) {
+	columns := 0
+	for _, b := range group {
+		columns = max(columns, b.column+1)
+	}
+	for i := range group {
+		b := &group[i]
+		b.columns = columns
+		b.span = columns - b.column
+		for _, other := range group {
+			if other.column > b.column && other.top < b.bottom && b.top < other.bottom {
+				b.span = min(b.span, other.column-b.column)
+			}
+		}
+	}
+}

@@ -12,7 +12,6 @@ import (
 	"github.com/covey-mail/covey/internal/ical"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/service/meeting"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
@@ -150,21 +149,14 @@ func (r gridReader) describe(o gridObject, instances []ical.Instance) ([]*gridEv
 	if len(instances) == 0 {
 		return nil, nil
 	}
-	var role meeting.Role
-	if instances[0].Component.Line("ORGANIZER") != nil {
-		var err error
-		if role, err = o.calendar.Role(r.v.r.Context(), o.Object); err != nil {
-			return nil, err
-		}
-	}
 	events := make([]*gridEvent, len(instances))
 	e := gridEvent{calendar: o.calendar, name: o.Name, etag: o.ETag()}
 	for i, in := range instances {
 		if c := in.Component; i == 0 || c != instances[i-1].Component {
 			e.title = cmp.Or(gridText(c, "SUMMARY"), r.v.lang.T("(no title)"))
 			e.place = gridText(c, "LOCATION")
-			e.state = gridState(c, role)
-			e.movable = o.calendar.Writable && role.Kind != meeting.Attendee
+			e.state = gridState(c)
+			e.movable = o.calendar.Writable
 			if class := c.Line("CLASS").Value(); o.calendar.Shared && class != "" && !strings.EqualFold(class, "PUBLIC") {
 				e.title = r.v.lang.T("Busy")
 				e.movable = false
@@ -197,25 +189,9 @@ func gridText(c *ical.Component, property string) string {
 }
 
 // gridState reads the answer from the component, because it can differ between occurrences.
-func gridState(c *ical.Component, role meeting.Role) string {
+func gridState(c *ical.Component) string {
 	if strings.EqualFold(c.Line("STATUS").Value(), "CANCELLED") {
 		return "canceled"
-	}
-	if role.Kind != meeting.Attendee {
-		return ""
-	}
-	for l := range c.All("ATTENDEE") {
-		if !strings.EqualFold(l.Value(), "mailto:"+role.Address.String()) {
-			continue
-		}
-		switch strings.ToUpper(l.Param("PARTSTAT")) {
-		case "", "NEEDS-ACTION":
-			return "unanswered"
-		case "TENTATIVE":
-			return "tentative"
-		case "DECLINED":
-			return "declined"
-		}
 	}
 	return ""
 }

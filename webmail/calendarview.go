@@ -155,7 +155,8 @@ func (p *calendarPage) setMonth() {
 	p.end = p.weekStart(first.AddDate(0, 1, 6))
 	p.Previous = p.Link(p.View, first.AddDate(0, -1, 0))
 	p.Next = p.Link(p.View, first.AddDate(0, 1, 0))
-	p.Heading = p.lang.Date(first, i18n.Text("date::{month} {year}"))
+	names := strings.Split(p.lang.T("names without a day::January|February|March|April|May|June|July|August|September|October|November|December"), "|")
+	p.Heading = p.lang.T("heading::{month} {year}", names[int(first.Month()-1)%len(names)], first.Format("2006"))
 }
 
 // Link returns the URL of a view.

@@ -10,8 +10,10 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/itip"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/meeting"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
@@ -25,8 +27,9 @@ const (
 	gridTimeout         = 15 * time.Second
 	gridCalendarTimeout = 5 * time.Second // leaves time for the other calendars
 
-	// gridMemory is for the events and a calendar's index. The HTML takes the place of the Timeline.
-	gridMemory = 16<<20 + ical.TimelineMemory
+	// gridMemory is for the events, and for either their HTML or the instances of a small object.
+	gridMemory      = 16 << 20
+	smallGridObject = 32 << 10
 )
 
 var errGridFull = errors.New("too many events for one page")
@@ -117,8 +120,10 @@ func (r gridReader) eachIn(ctx context.Context, c *shownCalendar, span ical.Rang
 		if o.Type != collection.Event {
 			return nil
 		}
-		if err := r.v.reserve(gridMemory + o.Size + ical.ParseMemory(len(o.Data))); err != nil {
-			return err
+		if o.Size > smallGridObject {
+			if err := r.v.reserve(gridMemory + o.Size + ical.ParseMemory(len(o.Data)) + ical.TimelineMemory); err != nil {
+				return err
+			}
 		}
 		tree, err := ical.Parse(o.Data)
 		if err != nil {
@@ -149,14 +154,21 @@ func (r gridReader) describe(o gridObject, instances []ical.Instance) ([]*gridEv
 	if len(instances) == 0 {
 		return nil, nil
 	}
+	var role meeting.Role
+	if instances[0].Component.Line("ORGANIZER") != nil {
+		var err error
+		if role, err = o.calendar.Role(r.v.r.Context(), o.Object); err != nil {
+			return nil, err
+		}
+	}
 	events := make([]*gridEvent, len(instances))
 	e := gridEvent{calendar: o.calendar, name: o.Name, etag: o.ETag()}
 	for i, in := range instances {
 		if c := in.Component; i == 0 || c != instances[i-1].Component {
 			e.title = cmp.Or(gridText(c, "SUMMARY"), r.v.lang.T("(no title)"))
 			e.place = gridText(c, "LOCATION")
-			e.state = gridState(c)
-			e.movable = o.calendar.Writable
+			e.state = gridState(c, role)
+			e.movable = o.calendar.Writable && role.Role != itip.Attendee
 			if class := c.Line("CLASS").Value(); o.calendar.Shared && class != "" && !strings.EqualFold(class, "PUBLIC") {
 				e.title = r.v.lang.T("Busy")
 				e.movable = false
@@ -189,9 +201,25 @@ func gridText(c *ical.Component, property string) string {
 }
 
 // gridState reads the answer from the component, because it can differ between occurrences.
-func gridState(c *ical.Component) string {
+func gridState(c *ical.Component, role meeting.Role) string {
 	if strings.EqualFold(c.Line("STATUS").Value(), "CANCELLED") {
 		return "canceled"
+	}
+	if role.Role != itip.Attendee {
+		return ""
+	}
+	for l := range c.All("ATTENDEE") {
+		if address, _ := itip.Address(l); address != role.Address {
+			continue
+		}
+		switch strings.ToUpper(l.Param("PARTSTAT")) {
+		case "", "NEEDS-ACTION":
+			return "unanswered"
+		case "TENTATIVE":
+			return "tentative"
+		case "DECLINED":
+			return "declined"
+		}
 	}
 	return ""
 }

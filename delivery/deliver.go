@@ -238,6 +238,9 @@ func (s *Service) commit(ctx context.Context, e Envelope, p *plan, up *mailbox.U
 		Journal:      journalOf(&s.cfg, &e, p),
 		LimitPerKind: p.resolve, // the shard's leader cannot add it to a command of version 13
 	}
+	if e.Submission != nil && e.Submission.Identity != "" {
+		cmd.Hash = fingerprint(e.Submission.Identity, [sha256.Size]byte{})
+	}
 	if cmd.AskAboutResends = s.cfg.QueueSupported(); cmd.AskAboutResends {
 		s.open.add(&openDelivery{id: cmd.ID, hash: cmd.Hash, shards: p.shards(), hasMessageID: p.origin.hasMessageID, connected: p.origin.connected})
 	}

@@ -53,6 +53,10 @@ type Submission struct {
 	// Draft identifies the user's own copy of a scheduled message. The copy is moved to Sent if the
 	// message is accepted. Draft may be set only if Service.Letters returns true.
 	Draft *Draft
+
+	// Identity, if not empty, takes the place of the sender and the data in detecting a resend. It is for
+	// messages that are composed anew for each attempt, and must not come from a client.
+	Identity string
 }
 
 // Draft is an alias for use by front ends.

@@ -53,6 +53,7 @@ func (n *Node) leaderChanged(l replica.Leadership) {
 	n.queue.Lead(l.Group, l.Term)
 	n.describer.Lead(l.Group, l.Term)
 	n.replier.Lead(l.Group, l.Term)
+	n.meetingSender.Lead(l.Group, l.Term)
 	n.outbound.Lead(l.Group, l.Term)
 }
 

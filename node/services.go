@@ -20,6 +20,7 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/acme"
 	"github.com/covey-mail/covey/node/control"
+	"github.com/covey-mail/covey/node/internal/meetingmail"
 	"github.com/covey-mail/covey/node/internal/sendlimit"
 	"github.com/covey-mail/covey/node/keys"
 	"github.com/covey-mail/covey/outbound"
@@ -31,10 +32,13 @@ import (
 
 // services are the components that the protocol servers use.
 type services struct {
-	delivery   *delivery.Service
-	queue      *delivery.Queue
-	describer  *mailbox.Describer
-	replier    *filter.Replier // vacation replies
+	delivery  *delivery.Service
+	queue     *delivery.Queue
+	describer *mailbox.Describer
+	replier   *filter.Replier // vacation replies
+
+	meetingSender *meetingmail.Sender
+
 	outbound   *outbound.Service
 	sendLimits *sendlimit.Service
 	policies   *mtasts.Cache // MTA-STS policies of remote domains
@@ -89,6 +93,7 @@ func (n *Node) startServices(context.Context) error {
 	e.queue.Store(n.queue)
 	n.newDescriber()
 	n.newReplier()
+	runMeetingSender := newMeetingSender(n)
 	if err := n.newOutbound(); err != nil {
 		return err
 	}
@@ -101,6 +106,7 @@ func (n *Node) startServices(context.Context) error {
 	for _, work := range []func(context.Context){
 		n.watchDisk, n.mailLog.Run, n.runConfirmations, n.runQueue, n.runOutbound, n.runPolicies, n.runRetries, n.runKeys, n.runScrubber, n.sharer.run,
 		e.mailboxes.RunIndexer, n.runDescriber, n.runRecents, n.runReplier, n.runJunkExpiry, n.sendLimits.Run, n.newWaker().run, e.warner.Run,
+		runMeetingSender,
 	} {
 		n.background.Go(func() { work(n.work) })
 	}

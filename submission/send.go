@@ -182,6 +182,10 @@ type transaction struct {
 	receipt  delivery.Receipt
 }
 
+func (t *transaction) receivedField(hostname string, now time.Time) []byte {
+	return []byte("Received: by " + hostname + " (Covey) id " + t.id + ";\r\n\t" + now.Format(time.RFC1123Z) + "\r\n")
+}
+
 // Check validates the sender and recipients of f as Send would, without sending anything.
 func (s *Session) Check(ctx context.Context, f *Fields) error {
 	_, err := s.newTransaction(ctx, f)
@@ -236,7 +240,7 @@ func (s *Session) deliver(ctx context.Context, saved *openDraft, t *transaction)
 		return err
 	}
 	now := s.cfg.Now()
-	t.envelope.Header = []byte("Received: by " + s.cfg.Hostname + " (Covey) id " + t.id + ";\r\n\t" + now.Format(time.RFC1123Z) + "\r\n")
+	t.envelope.Header = t.receivedField(s.cfg.Hostname, now)
 	t.receipt, err = s.cfg.Delivery.Deliver(ctx, t.envelope, data)
 	for _, outcome := range t.receipt.Outcomes { // empty after an error
 		if outcome != nil && (err == nil || covey.KindOf(outcome).Temporary()) {

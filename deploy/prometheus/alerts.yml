@@ -352,6 +352,13 @@ groups:
         annotations:
           summary: 'Calendars or contacts fail to synchronize on {{ $labels.instance }}'
           description: 'The log shows the accounts and the cause.'
+      - alert: CoveyInvitationsDelayed
+        expr: covey_meeting_delayed_accounts > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Invitations cannot be sent on {{ $labels.instance }}'
+          description: 'Search the log for "meeting messages delayed".'
       - alert: CoveyPasswordGuessing
         expr: sum by (job) (rate(covey_logon_tries_total{outcome="limited"}[5m])) > 1
         for: 5m

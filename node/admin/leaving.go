@@ -21,6 +21,7 @@ const (
 	SettingList        SettingKind = "list"
 	SettingRole        SettingKind = "role"
 	SettingScheduled   SettingKind = "scheduled message"
+	SettingMeeting     SettingKind = "organized meeting"
 	SettingCalendar    SettingKind = "calendar"
 	SettingAddressBook SettingKind = "address book"
 )

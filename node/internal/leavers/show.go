@@ -62,7 +62,9 @@ func (s *Service) Leaving(ctx context.Context, name string) (l admin.Leaving, er
 	l.Settings = append(l.Settings, collections...)
 	l.Problem = review.Problem
 	l.Reply, err = s.leavingReply(ctx, a)
-	if cmp.Or(scheduledErr, collectionsErr, err) != nil {
+	meetings, meetingsErr := s.meetings(ctx, a)
+	l.Settings = append(l.Settings, meetings...)
+	if cmp.Or(scheduledErr, collectionsErr, meetingsErr, err) != nil {
 		l.Problem = cmp.Or(l.Problem, "the account's mailbox is unavailable")
 	}
 	return l, nil

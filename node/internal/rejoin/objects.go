@@ -48,7 +48,7 @@ type objectMerge struct {
 func (s *shardMerge) mergeObjects(ctx context.Context, id covey.AccountID) error {
 	old := transfer.Objects{Client: s.old.Mail, Account: transfer.Account{ID: id, Shard: s.id}}
 	m := &objectMerge{shardMerge: s, account: id, source: collection.Open(old)}
-	if err := m.noteDeletions(ctx); err != nil {
+	if err := cmp.Or(m.noteDeletions(ctx), m.noteAnnouncements(ctx)); err != nil {
 		return err
 	}
 	pending := map[age]int{}
@@ -162,6 +162,19 @@ func (m *objectMerge) noteDeletions(ctx context.Context) error {
 		}
 		return m.save(ctx, admin.ObjectsDeleted, was.Address, d.Entry)
 	})
+}
+
+// noteAnnouncements reports the old node's outbox, which is not sent because the meetings may have changed since.
+func (m *objectMerge) noteAnnouncements(ctx context.Context) error {
+	list, err := m.source.Announcements(ctx)
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	was, err := findOwner(ctx, m.old.Directory, m.account)
+	if err == nil && was.ID != 0 {
+		m.noteChange(was.Address, "invitations or responses that may not have been sent")
+	}
+	return err
 }
 
 // save writes an object to a file, and counts it.

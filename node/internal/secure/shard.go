@@ -17,7 +17,9 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/fixedtext"
+	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/peers"
@@ -33,7 +35,8 @@ const (
 )
 
 // A request has a node bring its directory up to date. If Account is set, the node then either lists
-// the account's settings or turns off its filters. Otherwise it ends its revoked sessions.
+// the account's settings or turns off its filters and discards its unsent invitations.
+// Otherwise it ends its revoked sessions.
 type request struct {
 	Account        covey.AccountID `json:"account,omitempty"`
 	DisableFilters bool            `json:"disable_filters,omitempty"`
@@ -74,7 +77,7 @@ func (s *Service) serve(ctx context.Context, req request) (response, error) {
 	mail := s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota)
 	user := account.New(account.Config{Directory: s.dir, Logger: s.cfg.Logger}, a, mail)
 	if req.DisableFilters {
-		return nil, user.DisableFilters(ctx)
+		return nil, cmp.Or(user.DisableFilters(ctx), s.discardAnnouncements(ctx, a))
 	}
 	filters, err := mail.Records(ctx, storage.FilterRecord)
 	if err != nil {
@@ -208,4 +211,18 @@ func describeIdentities(ctx context.Context, user *account.User, changed time.Ti
 		}
 	}
 	return list, err
+}
+
+// discardAnnouncements empties the account's outbox of meeting changes. The hold would not keep them from
+// local recipients.
+func (s *Service) discardAnnouncements(ctx context.Context, a directory.Account) error {
+	store := collection.Open(mailbox.Objects{Account: s.cfg.Mailboxes.Account(a.ID, a.Shard, 0)})
+	list, err := store.Announcements(ctx)
+	for _, pending := range list {
+		if err := store.Announced(ctx, pending); err != nil {
+			return err
+		}
+		s.cfg.Logger.Warn("meeting message not sent", "account", uint64(a.ID), "err", "the account is being secured")
+	}
+	return err
 }

@@ -1,0 +1,82 @@
+package leavers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/itip"
+	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/meeting"
+	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/transfer"
+)
+
+// meetings lists the future meetings that an account organizes, because nobody else can cancel them.
+func (s *Service) meetings(ctx context.Context, a directory.Account) (list []admin.AccountSetting, _ error) {
+	const maxListed = 100
+	store := collection.Open(transfer.Objects{Client: transfer.NewClient(s.cfg.Transfer), Account: transfer.Account{ID: a.ID, Shard: a.Shard}})
+	calendars, err := store.List(ctx, collection.Calendar)
+	for _, c := range calendars {
+		entries, err := c.Entries(ctx)
+		if err != nil {
+			return list, err
+		}
+		for _, e := range entries {
+			switch detail, err := s.describeMeeting(ctx, a, c, e); {
+			case errors.Is(err, collection.ErrNoObject):
+			case err != nil:
+				return list, err
+			case detail == "":
+			case len(list) == maxListed:
+				return append(list, admin.AccountSetting{Kind: admin.SettingMeeting, Detail: "and more"}), nil
+			default:
+				list = append(list, admin.AccountSetting{Kind: admin.SettingMeeting, Detail: detail})
+			}
+		}
+	}
+	return list, err
+}
+
+// describeMeeting returns "" unless the entry is a future meeting of the organizer.
+func (s *Service) describeMeeting(ctx context.Context, organizer directory.Account, c *collection.Collection, e *collection.Entry) (string, error) {
+	const maxTitle = 200
+	future := ical.Range{Start: time.Now()}
+	if !e.MayOverlap(future.Start, future.End) {
+		return "", nil
+	}
+	o, err := c.Read(ctx, e)
+	if err != nil {
+		return "", err
+	}
+	role, err := meeting.New(meeting.Config{Directory: s.cfg.Directory}).Role(ctx, organizer, o)
+	if err != nil || role.Role != itip.Organizer {
+		return "", err
+	}
+	cal, err := ical.Parse(o.Data)
+	if err != nil {
+		return "", err
+	}
+	attendees := len(itip.Attendees(cal))
+	timeline := ical.NewTimeline(cal, ical.TimeZone{})
+	for event := range cal.Components("VEVENT") {
+		if attendees == 0 || event.Line("STATUS").Value() == "CANCELLED" || !timeline.Overlaps(event, future) {
+			continue
+		}
+		title := fmt.Sprintf("%q", textclean.Line(event.Line("SUMMARY").Text(), maxTitle))
+		if class := event.Line("CLASS").Value(); class != "" && class != "PUBLIC" {
+			title = "a private meeting"
+		}
+		start, _ := ical.ParseTime(event.Line("DTSTART").Value())
+		when := "on"
+		if event.Line("RRULE") != nil {
+			when = "repeating from"
+		}
+		return fmt.Sprintf("%s with %s, %s %s", title, textclean.Plural(attendees, "attendee"), when, start.Clock.Format(time.DateOnly)), nil
+	}
+	return "", nil
+}

@@ -1,0 +1,109 @@
+package submission
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/compose"
+)
+
+// A CalendarMessage is an invitation, a cancellation or a response (RFC 6047).
+type CalendarMessage struct {
+	ID       string // unguessable, and at most 60 letters, digits and dots
+	From     covey.Address
+	FromName string
+	To       []covey.Address
+	Date     time.Time
+	Subject  string // one line
+	Text     string
+	Method   string
+	Calendar []byte
+}
+
+// SendCalendar sends a message without a draft or a copy in Sent, and returns the outcome for each of m.To.
+// The account itself must own m.From, even if it has a Delegate. For five days, a message with the same ID and
+// recipients is not delivered again.
+func (s *Service) SendCalendar(ctx context.Context, account directory.Account, m CalendarMessage) []error {
+	owner := account
+	owner.Delegate = nil
+	senderErr := CheckSender(ctx, s.cfg.Directory, &owner, m.From)
+	outcomes := make([]error, len(m.To))
+	positions := make([]int, len(m.To))
+	rcpts := Recipients{Resolver: s.cfg.Delivery, User: &account, From: m.From, Max: s.cfg.MaxRecipients}
+	for i, to := range m.To {
+		outcomes[i] = senderErr
+		if senderErr == nil {
+			positions[i], outcomes[i] = rcpts.Add(ctx, to)
+		}
+	}
+	if len(rcpts.List) == 0 {
+		return outcomes
+	}
+	receipt, err := s.deliverCalendar(ctx, account, &m, rcpts.List)
+	for i := range outcomes {
+		switch {
+		case outcomes[i] != nil:
+		case err != nil:
+			outcomes[i] = err
+		default:
+			outcomes[i] = receipt.Outcomes[positions[i]]
+		}
+	}
+	return outcomes
+}
+
+func (s *Service) deliverCalendar(ctx context.Context, account directory.Account, m *CalendarMessage, to []delivery.Recipient) (_ delivery.Receipt, err error) {
+	data, utf8 := m.compose(to, s.cfg.Hostname)
+	if int64(data.Len()) > s.cfg.MaxMessageBytes {
+		return delivery.Receipt{}, covey.Errorf(covey.TooBig, "calendar message of %d bytes", data.Len())
+	}
+	now := s.cfg.Now()
+	t := &transaction{id: NewID()}
+	t.envelope = delivery.Envelope{
+		From: m.From, Recipients: to, OneReply: true, Header: t.receivedField(s.cfg.Hostname, now),
+		Submission: &delivery.Submission{Account: account, UTF8: utf8, Identity: m.ID},
+	}
+	t.receipt, err = s.cfg.Delivery.Deliver(ctx, t.envelope, data)
+	failure := errors.Join(err, errors.Join(t.receipt.Outcomes...))
+	s.Session(Client{Account: account}).logTransaction(ctx, t, now, failure)
+	deferred := slices.ContainsFunc(t.receipt.Outcomes, func(err error) bool { return err != nil && covey.KindOf(err).Temporary() })
+	if err == nil && !deferred {
+		s.cfg.Delivery.ReplyLost(t.receipt) // never confirmed, because a former leader may still repeat it
+	}
+	return t.receipt, err
+}
+
+// compose writes the calendar as the last alternative, which is where Outlook looks for it.
+func (m *CalendarMessage) compose(rcpts []delivery.Recipient, hostname string) (data *bytes.Buffer, utf8 bool) {
+	from, utf8 := headerAddress(addrlist.Entry{Name: m.FromName, Address: m.From})
+	var to []string
+	for _, r := range rcpts {
+		text, needsUTF8 := headerAddress(addrlist.Entry{Address: r.Address})
+		to = append(to, text)
+		utf8 = utf8 || needsUTF8
+	}
+	data = new(bytes.Buffer)
+	w := compose.NewWriter(data)
+	w.Field("From", from)
+	w.Field("To", strings.Join(to, ", "))
+	w.Field("Subject", compose.EncodeText(m.Subject))
+	w.Field("Date", m.Date.Format(time.RFC1123Z))
+	w.Field("Message-ID", "<"+m.ID+"@"+hostname+">")
+	w.Field("MIME-Version", "1.0")
+	boundary := filesBoundary(m.ID)
+	w.Multipart("multipart/alternative", boundary)
+	w.Text("text/plain; format=flowed", compose.Flow(m.Text, maxTextPart))
+	w.NextPart(boundary)
+	w.Text("text/calendar; method="+m.Method, strings.NewReplacer("\r\n", "\r\n", "\n", "\r\n").Replace(string(m.Calendar)))
+	w.EndMultipart(boundary)
+	_ = w.Flush() // a Buffer does not fail
+	return data, utf8
+}

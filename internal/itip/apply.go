@@ -80,16 +80,17 @@ func applyReply(m, message *meeting, in Incoming) (*ical.Component, error) {
 	if !in.Me.names(organizerLine(m.cal)) || message.organized && !in.Me.names(organizerLine(message.cal)) {
 		return nil, ErrSender
 	}
-	joins := !slices.ContainsFunc(Attendees(m.cal), in.Sender)
+	listed := slices.ContainsFunc(Attendees(m.cal), in.Sender)
 	mayJoin := !in.Member.IsZero() && in.Sender(in.Member)
-	if joins && !mayJoin || !slices.ContainsFunc(Attendees(message.cal), in.Sender) {
+	if !listed && !mayJoin || !slices.ContainsFunc(Attendees(message.cal), in.Sender) {
 		return nil, ErrSender
 	}
+	var ofSeries *event // the reply for the series, once it has been recorded
 	for _, id := range differences(m, message) {
 		target := m.at(id)
 		reply, explicit := message.events[id]
 		if !explicit && m.events[id] != nil && sameTimes(target, m.derive(id)) {
-			reply = message.events[series] // the sender may not know of this override
+			reply = ofSeries // the sender may not know of this override
 		}
 		answer := reply.find(in.Sender)
 		if answer == nil || !target.live() {
@@ -100,7 +101,7 @@ func applyReply(m, message *meeting, in Incoming) (*ical.Component, error) {
 		if !target.accepts(reply, l) || !explicit && l.Param(paramReplied) != "" {
 			continue
 		}
-		if l == nil && joins && (explicit || maps.Equal(target.roles(), m.events[series].roles())) {
+		if l == nil && mayJoin && (explicit || maps.Equal(target.roles(), m.events[series].roles())) {
 			l = addAttendee(target.Component, in.Member)
 		}
 		if l == nil {
@@ -111,6 +112,9 @@ func applyReply(m, message *meeting, in Incoming) (*ical.Component, error) {
 		}
 		if explicit {
 			l.SetParam(paramReplied, decimal(versionOf(reply.Component).stamp))
+		}
+		if id == series {
+			ofSeries = reply
 		}
 		m.override(id, target)
 	}
@@ -135,5 +139,9 @@ func (e *event) asked(l *ical.Line) int64 {
 // accepts reports whether a reply is about the event's present time, and no older than the attendee's last.
 func (e *event) accepts(reply *event, l *ical.Line) bool {
 	v := versionOf(reply.Component)
+	dropped := number(l.Param(paramDropped))
+	if reply.Line("RECURRENCE-ID") != nil && dropped != 0 && v.stamp <= dropped {
+		return false
+	}
 	return v.sequence >= e.asked(l) && v.stamp >= number(l.Param(paramReplied))
 }

@@ -18,12 +18,13 @@ const (
 	// answer, even for those that are not sent.
 	paramAsked   = "X-COVEY-ASKED"
 	paramReplied = "X-COVEY-REPLIED" // the DTSTAMP of the last reply; absent if an override follows the series
+	paramDropped = "X-COVEY-DROPPED" // the DTSTAMP of the last reply for an override that is gone
 	paramForced  = "X-COVEY-FORCED"  // counts SCHEDULE-FORCE-SEND, so that Messages sees a difference
 	paramDeleted = "X-COVEY-DELETED" // the occurrences that the attendee has deleted
 )
 
 var (
-	stateParams      = []string{paramAsked, paramReplied, paramForced, paramDeleted}
+	stateParams      = []string{paramAsked, paramReplied, paramDropped, paramForced, paramDeleted}
 	schedulingParams = []string{"SCHEDULE-AGENT", "SCHEDULE-STATUS", "SCHEDULE-FORCE-SEND"}
 )
 

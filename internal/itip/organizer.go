@@ -99,6 +99,7 @@ func (e organizerEdit) prepare() error {
 			versionOf(next.Component).atLeast(versionOf(old.Component)).write(next.Component)
 		}
 	}
+	e.rememberRemoved()
 	p := e.plan()
 	if len(p.notices) == 0 {
 		return nil
@@ -108,6 +109,22 @@ func (e organizerEdit) prepare() error {
 		e.ask(id)
 	}
 	return nil
+}
+
+// rememberRemoved moves what orders the messages from removed overrides to the master.
+func (e organizerEdit) rememberRemoved() {
+	master := e.next.events[series]
+	for id, old := range e.old.events {
+		if master == nil || e.next.events[id] != nil {
+			continue
+		}
+		versionOf(master.Component).atLeast(version{sequence: versionOf(old.Component).sequence}).write(master.Component)
+		for address, l := range master.attendees {
+			if replied := old.line(address).Param(paramReplied); number(replied) > number(l.Param(paramDropped)) {
+				l.SetParam(paramDropped, replied)
+			}
+		}
+	}
 }
 
 // advance stamps every event, and raises SEQUENCE where RFC 5546 section 2.1.4 requires it.
@@ -152,7 +169,9 @@ func (e organizerEdit) ask(id instance) {
 			l.SetParam("RSVP", cmp.Or(l.Param("RSVP"), "TRUE"))
 			l.SetParam("SCHEDULE-STATUS", statusSent)
 			l.SetParam(paramAsked, decimal(versionOf(next.Component).sequence))
-			l.SetParam(paramReplied)
+			if id == series { // an override keeps it for rememberRemoved
+				l.SetParam(paramReplied)
+			}
 		default:
 			l.SetParam("SCHEDULE-STATUS", cmp.Or(old.line(address).Param("SCHEDULE-STATUS"), statusSent))
 			l.SetParam(paramAsked, decimal(old.asked(l)))

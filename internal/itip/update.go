@@ -76,7 +76,7 @@ func (m *meeting) outdates(id instance, override *event) bool {
 	case m.excluded[id] || !m.derive(id).live():
 		return true
 	}
-	return v.stamp < master.stamp && (v.sequence < master.sequence || override.canceled && v.sequence == master.sequence)
+	return v.sequence < master.sequence || override.canceled && v.compare(master) < 0
 }
 
 func (u update) request() {

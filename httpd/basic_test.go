@@ -195,3 +195,14 @@ func FuzzDecodeCredential(f *testing.F) {
 		}
 	})
 }
+
+// A web page can post only the media types of a form without a preflight request.
+func TestBasicPostFromAnotherOrigin(t *testing.T) {
+	s := forwardingSite(t, echoBody)
+	for contentType, status := range map[string]int{"text/calendar; charset=utf-8": 200, "": 403, "text/plain": 403, "text/calendar;,text/plain": 403} {
+		r := s.davRequest("POST", "x")
+		r.Header.Set("Sec-Fetch-Site", "cross-site")
+		r.Header.Set("Content-Type", contentType)
+		s.expect(r, status)
+	}
+}

@@ -145,11 +145,11 @@ func (s *Server) Handler() http.Handler {
 	guarded := guard.Handler(routes)
 	return s.limitProxied(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case r.Method == http.MethodPost:
+		case r.Method == http.MethodPost && !(isCalendarData(r) && s.routeOf(r).Basic != nil):
 			guarded.ServeHTTP(w, r)
 		case s.routeOf(r).Basic != nil:
 			// Clients that are built on a browser engine send an Origin of their own. A web page cannot
-			// write with these methods, because the preflight request fails.
+			// write with these methods or that media type, because the preflight request fails.
 			routes.ServeHTTP(w, r)
 		default:
 			// http.Request.FormValue would parse the body as a form regardless of the method, and spool a
@@ -161,6 +161,14 @@ func (s *Server) Handler() http.Handler {
 			guarded.ServeHTTP(w, r)
 		}
 	}))
+}
+
+// isCalendarData reports whether r has the media type of a request for busy times. A browser reads a
+// header with a comma as a list, whose last type counts.
+func isCalendarData(r *http.Request) bool {
+	header := r.Header.Get("Content-Type")
+	mediaType, _, _ := strings.Cut(header, ";")
+	return strings.EqualFold(mediaType, "text/calendar") && !strings.Contains(header, ",")
 }
 
 // requireTLS redirects clients to HTTPS unless they may log in over their current connection. It

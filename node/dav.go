@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/internal/service/calendars"
 	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/internal/dav"
@@ -51,7 +52,7 @@ func checkDAVURL(key, text string) error {
 }
 
 // davRoutes creates the CalDAV and CardDAV handler, and returns its routes.
-func davRoutes(n *Node) []httpd.Route {
+func davRoutes(n *Node, views *calendars.Service) []httpd.Route {
 	users := account.Config{Directory: n.engine.directory, Logger: n.log, Collections: n.engine.collections}
 	h := dav.New(dav.Config{
 		Calendars: n.cfg.DAV.CalDAV == "",
@@ -65,9 +66,15 @@ func davRoutes(n *Node) []httpd.Route {
 		Language: func(ctx context.Context, a directory.Account) *i18n.Language {
 			return account.NoticeLanguage(ctx, n.engine.directory, n.engine.mailboxes, a)
 		},
-		Level:  n.engine.directory.Level,
-		Memory: n.memory.requests,
-		Logger: n.servers.log,
+		Aliases: func(a directory.Account, mail *mailbox.Account) []covey.Address {
+			return account.New(users, a, mail).Aliases()
+		},
+		Directory: n.engine.directory,
+		Meetings:  n.engine.meetings,
+		Views:     views,
+		Level:     n.engine.directory.Level,
+		Memory:    n.memory.requests,
+		Logger:    n.servers.log,
 	})
 	n.metrics.MustRegister(h.Collectors()...)
 	return h.Routes()

@@ -48,7 +48,7 @@ func (n *Node) newWebmail(clear logon.ClearText) error {
 		return err
 	}
 	n.servers.web.HTTP().Register(n.publicRoutes()...)
-	n.servers.web.HTTP().Register(davRoutes(n)...)
+	n.servers.web.HTTP().Register(davRoutes(n, calendars)...)
 	n.links.ServeConns(webmail.Service, n.servers.web.Accept)
 	n.servers.serving.Go(func() {
 		if err := n.servers.web.ServePassed(); err != nil {

@@ -43,6 +43,9 @@ func (s *Service) Receive(ctx context.Context, store *collection.Store, m Mail, 
 	if err == nil {
 		err = s.withArrival(ctx, store, m, author.account, func(a *arrival) (err error) {
 			outcome, err = s.receive(ctx, a, author)
+			if err == nil && outcome == Applied {
+				_ = store.Notify(ctx, a.message) // the calendar has the change, and a retry would find nothing to apply
+			}
 			return err
 		})
 	}

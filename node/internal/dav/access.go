@@ -13,10 +13,22 @@ var (
 		{"C:read-free-busy", "Read free and busy times", nil},
 	}}
 	writePrivilege = privilege{"D:write", "Write", []privilege{
-		{"D:write-properties", "Change properties", nil},
+		propertiesPrivilege,
 		{"D:write-content", "Change content", nil},
 		{"D:bind", "Add members", nil},
-		{"D:unbind", "Remove members", nil},
+		unbindPrivilege,
+	}}
+	propertiesPrivilege = privilege{"D:write-properties", "Change properties", nil}
+	unbindPrivilege     = privilege{"D:unbind", "Remove members", nil}
+	deliverPrivilege    = privilege{"C:schedule-deliver", "Deliver scheduling messages", []privilege{
+		{"C:schedule-deliver-invite", "Deliver invitations", nil},
+		{"C:schedule-deliver-reply", "Deliver replies", nil},
+		{"C:schedule-query-freebusy", "Query busy times", nil},
+	}}
+	sendPrivilege = privilege{"C:schedule-send", "Send scheduling messages", []privilege{
+		{"C:schedule-send-invite", "Send invitations", nil},
+		{"C:schedule-send-reply", "Send replies", nil},
+		{"C:schedule-send-freebusy", "Request busy times", nil},
 	}}
 	allPrivileges = privilege{"D:all", "Read and write", []privilege{readPrivilege, writePrivilege}}
 )
@@ -39,19 +51,50 @@ func (p privilege) describe() string {
 	return tag("D:supported-privilege", content)
 }
 
-// ownerPrivilege returns what the owner can do with a resource. request.ownerOf admits nobody else.
-func ownerPrivilege(r *resource) privilege {
-	if r.is(atHome | atCollection | atObject) {
-		return allPrivileges
+// granted returns what the user can do with a resource.
+func granted(r *resource) []privilege {
+	switch {
+	case !r.is(atHome | atCollection | atObject), r.plays(colleagues):
+		return []privilege{readPrivilege}
+	case r.plays(inbox):
+		return []privilege{readPrivilege, propertiesPrivilege, unbindPrivilege, deliverPrivilege}
+	case r.plays(outbox):
+		return []privilege{readPrivilege, sendPrivilege}
+	case r.plays(ordinary):
+		return []privilege{allPrivileges}
+	case r.folder.shared.Writable:
+		return []privilege{readPrivilege, writePrivilege}
 	}
-	return readPrivilege
+	// Readers can set their own name and color, but a client may take write-properties for the right to edit.
+	return []privilege{readPrivilege}
 }
 
-func userPrivileges(_ *request, r *resource) (string, error) { return ownerPrivilege(r).flatten(), nil }
+func supportedPrivileges(_ *request, r *resource) (string, error) {
+	all := allPrivileges
+	switch r.role() {
+	case inbox:
+		all.parts = []privilege{readPrivilege, writePrivilege, deliverPrivilege}
+	case outbox:
+		all.parts = []privilege{readPrivilege, writePrivilege, sendPrivilege}
+	}
+	return all.describe(), nil
+}
 
-func accessList(_ *request, r *resource) (string, error) {
-	who := tag("D:principal", href(principals.of(r.owner.ID).path()))
-	return tag("D:ace", who+tag("D:grant", ownerPrivilege(r).element())+"<D:protected/>"), nil
+func userPrivileges(_ *request, r *resource) (content string, _ error) {
+	for _, p := range granted(r) {
+		content += p.flatten()
+	}
+	return content, nil
+}
+
+// accessList has only the user's own entry.
+func accessList(q *request, r *resource) (string, error) {
+	grant := ""
+	for _, p := range granted(r) {
+		grant += p.element()
+	}
+	who := tag("D:principal", href(currentUser(q, r).path()))
+	return tag("D:ace", who+tag("D:grant", grant)+"<D:protected/>"), nil
 }
 
 func serveACL(q *request) error {

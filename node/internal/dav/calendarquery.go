@@ -129,18 +129,21 @@ func testComponent(f *filter, c *ical.Component, t *ical.Timeline) (results []bo
 // maxBusyPeriods limits a free-busy response.
 const maxBusyPeriods = 20_000
 
+// periodMemory is the memory for a busy period, with its line in the response.
+const periodMemory = 400
+
 func reportFreeBusy(q *request, top *resource, body *element) error {
 	period, ok := parseRange(body.child("C:time-range"))
 	if !ok {
 		return badRequest("a free-busy-query needs a valid time-range")
 	}
-	const periodMemory = 400 // with its line in the response
 	if err := q.memory.keep(q.Context(), maxBusyPeriods*periodMemory); err != nil {
 		return err
 	}
 	var busy []ical.Busy
 	err := searchObjects(q, top, func(r *resource) error {
-		if r.entry.Type != collection.Event || !r.entry.MayOverlap(period.Start, period.End) {
+		foreign := top.is(atHome) && r.plays(shared)
+		if foreign || r.entry.Type != collection.Event || !r.entry.MayOverlap(period.Start, period.End) {
 			return nil
 		}
 		more, err := busyTimes(q, r, period)

@@ -103,12 +103,19 @@ func deleteCollection(q *request) error {
 	if err != nil {
 		return err
 	}
-	if !r.is(atCollection) {
+	if !r.is(atCollection) || !r.plays(ordinary) {
 		return violates("D:need-privileges", "this collection cannot be deleted")
 	}
 	token := ""
 	if q.list("If-Match") != "" || len(q.ifLists) > 0 {
 		token = r.folder.Token()
 	}
-	return r.owner.store.Drop(q.Context(), r.key(), token)
+	if r.tree != calendars {
+		return r.owner.store.Drop(q.Context(), r.key(), token)
+	}
+	change, err := newChange(q)
+	if err != nil {
+		return err
+	}
+	return q.view.Drop(q.Context(), r.folder.stored, token, change)
 }

@@ -111,6 +111,10 @@ func modifiedSince(r *resource, header string) (modified, known bool) {
 	return r.entry.Modified().After(date), err == nil
 }
 
+func hasScheduleTag(r *resource, value string) bool {
+	return value != "" && r != nil && r.entry != nil && r.entry.ScheduleTag() == value
+}
+
 // checkConditions evaluates the conditional headers (RFC 9110 section 13.2.2) for the target, which is
 // nil if it does not exist. Only GET and HEAD can give errNotModified.
 func checkConditions(q *request, r *resource) error {
@@ -119,6 +123,9 @@ func checkConditions(q *request, r *resource) error {
 			return collection.ErrCondition
 		}
 	} else if modified, known := modifiedSince(r, q.Header.Get("If-Unmodified-Since")); known && modified {
+		return collection.ErrCondition
+	}
+	if q.Header.Get("If-Schedule-Tag-Match") != "" && !hasScheduleTag(r, q.expectedScheduleTag()) {
 		return collection.ErrCondition
 	}
 	if err := checkIf(q, r); err != nil {

@@ -5,6 +5,9 @@
 //	/dav/calendars/ID/COLLECTION/OBJECT
 //	/dav/addressbooks/ID/COLLECTION/OBJECT
 //
+// A home also has the scheduling inbox and outbox (RFC 6638), the calendars that others share with the user,
+// and the address book of colleagues; see role. Nobody has access to another account's home.
+//
 // Clients delete their copy of whatever seems to be gone. An unknown error is therefore status 503, a
 // response that fails halfway aborts the connection, and a corrupt object stays in every listing.
 //
@@ -27,7 +30,9 @@ import (
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/keylimit"
 	"github.com/covey-mail/covey/internal/memory"
+	usercal "github.com/covey-mail/covey/internal/service/calendars"
 	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/meeting"
 	"github.com/covey-mail/covey/mailbox"
 )
 
@@ -52,6 +57,13 @@ type Config struct {
 
 	// Language returns the language for the names of an account's default collections.
 	Language func(context.Context, directory.Account) *i18n.Language
+
+	Directory *directory.Service
+	Meetings  *meeting.Service
+	Views     *usercal.Service
+
+	// Aliases returns the other addresses that an account may send as.
+	Aliases func(directory.Account, *mailbox.Account) []covey.Address
 
 	Level  func() uint32 // of the cluster
 	Memory *memory.Budget
@@ -96,6 +108,7 @@ var methods = map[string]method{
 	http.MethodHead:   {anyLevel, serveGet},
 	http.MethodPut:    {atObject | nowhere, servePut},
 	http.MethodDelete: {anyLevel, serveDelete},
+	http.MethodPost:   {atCollection, servePost},
 	"COPY":            {anyLevel, serveMove},
 	"MOVE":            {anyLevel, serveMove},
 	"MKCOL":           {anyLevel, serveMkcol},
@@ -108,16 +121,20 @@ var methods = map[string]method{
 
 // allowHeader lists the methods, without one that was just rejected. Clients read it at a collection to
 // learn what they can do with its members.
-func allowHeader(except string) string {
+func allowHeader(at location, except string) string {
 	names := append([]string{http.MethodOptions}, slices.Sorted(maps.Keys(methods))...)
-	names = slices.DeleteFunc(names, func(name string) bool { return name == except })
+	names = slices.DeleteFunc(names, func(name string) bool { return name == except || misplacedPost(name, at) })
 	return strings.Join(names, ", ")
+}
+
+func misplacedPost(method string, at location) bool {
+	return method == http.MethodPost && !at.plays(outbox)
 }
 
 func (h *Handler) setHeaders(header http.Header) {
 	classes := "1, 3, access-control, extended-mkcol"
 	if h.cfg.Calendars {
-		classes += ", calendar-access"
+		classes += ", calendar-auto-schedule, calendar-access"
 	}
 	if h.cfg.Contacts {
 		classes += ", addressbook"
@@ -137,6 +154,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, a directory.Acco
 		Request: r,
 		handler: h,
 		user:    &principal{Account: a, mail: mail, store: h.cfg.Open(mail)},
+		view:    h.cfg.Views.For(a),
 		out:     newResponse(w),
 		memory:  allowance{reservation: h.cfg.Memory.Empty()},
 	}
@@ -161,7 +179,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, a directory.Acco
 		return err
 	}
 	if rejected.status == http.StatusMethodNotAllowed {
-		w.Header().Set("Allow", allowHeader(r.Method))
+		w.Header().Set("Allow", allowHeader(q.target, r.Method))
 	}
 	rejected.send(w)
 	return nil
@@ -173,11 +191,11 @@ func (h *Handler) dispatch(q *request) (err error) {
 		return err
 	}
 	if q.Method == http.MethodOptions {
-		q.out.Header().Set("Allow", allowHeader(""))
+		q.out.Header().Set("Allow", allowHeader(q.target, ""))
 		return nil
 	}
 	m := methods[q.Method]
-	if !q.target.is(m.levels) {
+	if !q.target.is(m.levels) || misplacedPost(q.Method, q.target) {
 		return reject(http.StatusMethodNotAllowed, "the method is not allowed here")
 	}
 	if err := feature.Collections.Require(h.cfg.Level()); err != nil {

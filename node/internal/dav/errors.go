@@ -8,7 +8,10 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/itip"
+	usercal "github.com/covey-mail/covey/internal/service/calendars"
 	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/meeting"
 	"github.com/covey-mail/covey/internal/vcard"
 )
 
@@ -21,6 +24,7 @@ type rejection struct {
 
 var (
 	errForeign  = violates("D:need-privileges", "the URL belongs to another account")
+	errBuiltIn  = violates("D:need-privileges", "only the server writes to this collection")
 	errNoParent = reject(http.StatusConflict, "the parent collection does not exist")
 	errTooMuch  = &rejection{http.StatusInsufficientStorage, "<D:number-of-matches-within-limits/>", "the result is too large"}
 )
@@ -70,6 +74,13 @@ var storeErrors = []struct {
 	{collection.ErrFull, http.StatusInsufficientStorage, "<D:quota-not-exceeded/>"},
 	{collection.ErrTooMany, http.StatusInsufficientStorage, "<D:quota-not-exceeded/>"},
 	{collection.ErrProperties, http.StatusInsufficientStorage, ""},
+	{itip.ErrOrganizers, http.StatusForbidden, "<C:same-organizer-in-all-components/>"},
+	{itip.ErrAttendeeChange, http.StatusForbidden, "<C:allowed-attendee-scheduling-object-change/>"},
+	{itip.ErrLimit, http.StatusForbidden, "<C:max-attendees-per-instance/>"},
+	{usercal.ErrMeetingCopy, http.StatusForbidden, "<C:unique-scheduling-object-resource/>"},
+	{usercal.ErrReadOnly, http.StatusForbidden, "<D:need-privileges/>"},
+	{usercal.ErrPrivate, http.StatusForbidden, "<D:need-privileges/>"},
+	{usercal.ErrNotColleague, http.StatusForbidden, "<D:need-privileges/>"},
 	{covey.OverQuota, http.StatusInsufficientStorage, "<D:quota-not-exceeded/>"},
 	{covey.DiskFull, http.StatusInsufficientStorage, "<D:sufficient-disk-space/>"},
 }
@@ -82,6 +93,16 @@ func rejectionOf(err error, at location) *rejection {
 	if conflict, ok := errors.AsType[*collection.UIDConflict](err); ok {
 		at.object = conflict.Name
 		return &rejection{http.StatusConflict, tag(at.tree.prefix+"no-uid-conflict", href(at.path())), conflict.Error()}
+	}
+	if duplicate, ok := errors.AsType[*meeting.DuplicateError](err); ok {
+		other := href(calendars.of(at.account).child(duplicate.Key.Name).child(duplicate.Name).path())
+		if at.plays(shared) { // the other calendar may not be
+			other = ""
+		}
+		return &rejection{http.StatusForbidden, tag("C:unique-scheduling-object-resource", other), duplicate.Error()}
+	}
+	if errors.Is(err, collection.ErrDefault) && at.tree == calendars {
+		return violates("C:default-calendar-needed", covey.BoundOf(err, ""))
 	}
 	if errors.Is(err, collection.ErrTooBig) {
 		return violates(at.tree.prefix+"max-resource-size", covey.BoundOf(err, ""))

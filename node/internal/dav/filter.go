@@ -132,7 +132,7 @@ func searchObjects(q *request, top *resource, visit func(*resource) error) error
 		return err
 	}
 	return q.walk(top, depth, func(r *resource) error {
-		if !r.is(atObject) {
+		if !r.is(atObject) || top.is(atHome) && r.plays(inbox) {
 			return nil
 		}
 		return visit(r)

@@ -18,9 +18,13 @@ import (
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/memory"
+	usercal "github.com/covey-mail/covey/internal/service/calendars"
 	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/meeting"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
+	"github.com/covey-mail/covey/transfer"
+	"github.com/covey-mail/covey/transfer/transfertest"
 )
 
 const (
@@ -40,6 +44,8 @@ type fixture struct {
 	handler *Handler
 	cluster *mailboxtest.Cluster
 	account directory.Account
+	dir     *directory.Service
+	outage  error // of the other accounts
 	onRead  func(body []byte) error
 }
 
@@ -58,9 +64,29 @@ func (b watchedBackend) Body(ctx context.Context, id covey.BodyID) ([]byte, erro
 
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t, cluster: mailboxtest.New(t, directorytest.Shards)}
-	f.account = directorytest.Add(t, directorytest.New(t), "ann@example.org", "")
+	f.dir = directorytest.New(t)
+	f.account = directorytest.Add(t, f.dir, "ann@example.org", "")
 	service := collection.NewService(32<<20, feature.Collections.Level)
+	meetings := meeting.New(meeting.Config{Directory: f.dir})
+	server := transfertest.Server(f.cluster)
+	remote := transfer.NewClient(func(ctx context.Context, shard covey.ShardID, request []byte) ([]byte, error) {
+		if f.outage != nil {
+			return nil, f.outage
+		}
+		return server.Serve(ctx, shard, request)
+	})
+	remote.RetryTimeout = 0
 	f.handler = New(Config{
+		Directory: f.dir,
+		Meetings:  meetings,
+		Views: usercal.New(usercal.Config{
+			Directory: f.dir, Mailboxes: f.cluster.Service, Collections: service, Meetings: meetings,
+			Remote: remote, Leads: func(covey.ShardID) bool { return false },
+		}),
+		Aliases: func(a directory.Account, _ *mailbox.Account) []covey.Address {
+			list, _ := f.dir.LeadingTo(a.Address)
+			return list
+		},
 		Calendars: true,
 		Contacts:  true,
 		Open: func(mail *mailbox.Account) *collection.Store {

@@ -89,9 +89,12 @@ const (
 type scope struct {
 	levels level
 	tree   *tree // nil for all
+	roles  role  // 0 for all
 }
 
-func (s scope) has(l location) bool { return l.is(s.levels) && (s.tree == nil || s.tree == l.tree) }
+func (s scope) has(l location) bool {
+	return l.is(s.levels) && (s.tree == nil || s.tree == l.tree) && (s.roles == 0 || l.plays(s.roles))
+}
 
 // A location is a parsed URL. The fields below its level are zero.
 type location struct {
@@ -166,7 +169,12 @@ func (l location) parent() location { return l.tree.of(l.account).child(l.collec
 
 func (l location) is(levels level) bool { return l.level&levels != 0 }
 
-func (l location) key() collection.Key { return collection.Key{Kind: l.tree.kind, Name: l.collection} }
+func (l location) key() collection.Key {
+	if l.plays(inbox) {
+		return collection.Key{Kind: collection.Inbox, Name: collection.DefaultName}
+	}
+	return collection.Key{Kind: l.tree.kind, Name: l.collection}
+}
 
 // Apple's apps store the user's own card and default alarms as dead properties of a home. These are
 // kept with those of its default collection, which cannot be deleted, under keys with this prefix.
@@ -174,7 +182,8 @@ const homePrefix = "home"
 
 // propertyHolder returns the collection that stores the properties of a home or collection.
 func (l location) propertyHolder() collection.Key {
-	return collection.Key{Kind: l.tree.kind, Name: cmp.Or(l.collection, collection.DefaultName)}
+	l.collection = cmp.Or(l.collection, collection.DefaultName)
+	return l.key()
 }
 
 // propertyKey returns the key of a property in the holder's Properties.Other.

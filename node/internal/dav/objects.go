@@ -9,7 +9,9 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey/internal/ical"
+	usercal "github.com/covey-mail/covey/internal/service/calendars"
 	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/meeting"
 )
 
 func serveGet(q *request) error {
@@ -37,6 +39,7 @@ func sendObject(q *request, r *resource) error {
 	}
 	q.out.Header().Set("ETag", r.etag())
 	q.out.Header().Set("Last-Modified", r.entry.Modified().Format(http.TimeFormat))
+	q.out.setScheduleTag(r.entry.ScheduleTag())
 	sendData(q, r.data)
 	return nil
 }
@@ -69,34 +72,66 @@ func servePut(q *request) error {
 	if err := at.tree.checkType(q.Header.Get("Content-Type")); err != nil {
 		return cmp.Or(checkParent(q, at), err)
 	}
-	owner, err := q.open(at)
-	if err != nil {
-		return err
-	}
 	if err := q.memory.borrow(q.Context(), parseMemory(data)); err != nil {
 		return err
 	}
 	repaired := repairFolds(data)
-	g := guard{q: q}
-	written, err := owner.store.Put(q.Context(), collection.Put{Key: at.key(), Name: at.object, Data: data, If: g.holds})
+	written, err := changeObject(q, data)
 	if errors.Is(err, collection.ErrNoCollection) {
 		return errNoParent
 	}
 	if err != nil {
-		return sendConflict(q, cmp.Or(g.err, err))
+		return sendConflict(q, err)
 	}
-	if !repaired { // otherwise the client does not have these bytes (RFC 4791 section 5.3.4)
+	if !repaired && !written.Rewritten { // otherwise the client does not have these bytes (RFC 4791 section 5.3.4)
 		q.out.Header().Set("ETag", `"`+written.ETag+`"`)
 	}
-	q.out.status = statusOf(written)
-	if q.honor("return=representation") {
-		if !written.Created {
-			q.out.status = http.StatusOK
-		}
-		q.out.Header().Set("Content-Location", at.path())
-		sendData(q, data)
+	q.out.setScheduleTag(written.ScheduleTag)
+	q.out.status = statusOf(written.Written)
+	if !q.honor("return=representation") {
+		return nil
 	}
-	return nil
+	if !written.Created {
+		q.out.status = http.StatusOK
+	}
+	q.out.Header().Set("Content-Location", at.path())
+	if !written.Rewritten {
+		sendData(q, data)
+		return nil
+	}
+	r, err := q.resolve(at)
+	if err != nil {
+		return err
+	}
+	return sendObject(q, r)
+}
+
+// changeObject stores the target, or deletes it if data is nil.
+func changeObject(q *request, data []byte) (meeting.Result, error) {
+	at := q.target
+	if at.plays(outbox|colleagues) || at.plays(inbox) && data != nil {
+		return meeting.Result{}, errBuiltIn
+	}
+	owner, openErr := q.open(at)
+	change, headerErr := newChange(q)
+	if err := cmp.Or(openErr, headerErr); err != nil {
+		return meeting.Result{}, err
+	}
+	g := guard{q: q}
+	change.Owner = owner.Account
+	change.Key, change.Name = at.key(), at.object
+	change.Data = data
+	change.If, change.IfScheduleTag = g.holds, q.expectedScheduleTag()
+	if !at.plays(shared) {
+		result, err := q.handler.cfg.Meetings.Apply(q.Context(), owner.store, change)
+		return result, cmp.Or(g.err, err)
+	}
+	c, err := q.view.Open(q.Context(), at.collection)
+	if err != nil {
+		return meeting.Result{}, err
+	}
+	result, err := c.Apply(q.Context(), change)
+	return result, cmp.Or(g.err, err)
 }
 
 // sendConflict answers a failed condition with the current version, if the client prefers that (RFC 8144
@@ -135,13 +170,8 @@ func serveDelete(q *request) error {
 	if !q.target.is(atObject) {
 		return deleteCollection(q)
 	}
-	owner, err := q.open(q.target)
-	if err != nil {
-		return err
-	}
-	g := guard{q: q}
-	err = owner.store.Delete(q.Context(), q.target.key(), q.target.object, g.holds)
-	return cmp.Or(g.err, err)
+	_, err := changeObject(q, nil)
+	return err
 }
 
 // serveMove serves MOVE and COPY.
@@ -167,7 +197,7 @@ func serveMove(q *request) error {
 	default:
 		return badRequest("invalid Overwrite header")
 	}
-	written, err := from.owner.store.Move(q.Context(), move)
+	written, err := moveObject(q, from, to, move)
 	err = cmp.Or(g.err, err)
 	if errors.Is(err, collection.ErrNoCollection) {
 		return errNoParent
@@ -178,8 +208,30 @@ func serveMove(q *request) error {
 	if err == nil && written.Created {
 		q.out.Header().Set("Location", to.path())
 	}
+	if err == nil {
+		q.out.setScheduleTag(from.entry.ScheduleTag())
+	}
 	q.out.status = statusOf(written)
 	return err
+}
+
+func moveObject(q *request, from *resource, to location, move collection.Move) (collection.Written, error) {
+	switch {
+	case !from.plays(ordinary | shared), !to.plays(ordinary | shared):
+		return collection.Written{}, errBuiltIn
+	case from.plays(shared), to.plays(shared):
+	case move.Copy && from.entry.ScheduleTag() != "":
+		return collection.Written{}, usercal.ErrMeetingCopy
+	default:
+		return from.owner.store.Move(q.Context(), move)
+	}
+	source, sourceErr := q.view.Open(q.Context(), from.collection)
+	target, targetErr := q.view.Open(q.Context(), to.collection)
+	memoryErr := q.memory.borrow(q.Context(), 2*ical.ParseMemory(int(from.entry.Size)))
+	if err := cmp.Or(sourceErr, targetErr, memoryErr); err != nil {
+		return collection.Written{}, err
+	}
+	return source.MoveTo(q.Context(), target, move)
 }
 
 func destination(q *request) (location, error) {

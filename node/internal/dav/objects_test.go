@@ -124,7 +124,7 @@ func TestMoveAndCopy(t *testing.T) {
 	f.do("MOVE "+cal+"a", "", toWork, `If-Match: "old"`).want(412)
 	f.do("MOVE "+cal+"a", "", toWork).want(204)
 	f.do("MOVE "+cal+"a", "", toWork).want(404)
-	f.do("PROPFIND "+home, "").lists("ID default work b")
+	f.do("PROPFIND "+home, "").lists("ID default work b schedule-inbox schedule-outbox")
 }
 
 func TestExport(t *testing.T) {

@@ -1,6 +1,7 @@
 package dav
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/itip"
 	"github.com/covey-mail/covey/internal/service/collection"
 )
 
@@ -38,9 +40,11 @@ var (
 	onPrincipal   = scope{levels: atPrincipal}
 	onCollection  = scope{levels: atCollection}
 	onContainer   = scope{levels: atHome | atCollection}
+	inQuota       = scope{levels: atHome | atCollection, roles: ordinary | inbox}
+	onEvents      = scope{atCollection, calendars, ordinary | shared}
 	onObject      = scope{levels: atObject}
-	onCalendar    = scope{atCollection, calendars}
-	onAddressBook = scope{atCollection, addressBooks}
+	onCalendar    = scope{levels: atCollection, tree: calendars}
+	onAddressBook = scope{levels: atCollection, tree: addressBooks}
 
 	componentTypes = []string{"VEVENT", "VTODO", "VJOURNAL"}
 )
@@ -48,7 +52,7 @@ var (
 // reservedProperties have no value here, but clients would trust one that was stored as a dead property.
 var reservedProperties = []string{
 	"D:creationdate", "D:lockdiscovery", "D:supportedlock", "C:calendar-data", "CR:address-data",
-	"C:min-date-time", "C:max-date-time", "C:max-instances", "C:max-attendees-per-instance",
+	"C:min-date-time", "C:max-date-time", "C:max-instances",
 }
 
 var liveProperties = map[string]property{
@@ -57,24 +61,24 @@ var liveProperties = map[string]property{
 	"D:displayname":      {scope: scope{levels: owned &^ atObject}, inAllprop: true, get: displayName, field: titleField},
 	"D:getetag":          {scope: scope{levels: atCollection | atObject}, inAllprop: true, get: plain((*resource).etag)},
 	"D:getcontenttype":   {scope: onObject, inAllprop: true, get: plain(contentType)},
-	"D:getcontentlength": {scope: onObject, inAllprop: true, get: plain(contentLength)},
+	"D:getcontentlength": {scope: onObject, inAllprop: true, get: contentLength},
 	"D:getlastmodified":  {scope: onObject, inAllprop: true, get: plain(lastModified)},
 
 	// RFC 3253, 4331, 5397 and 6578
 	"D:supported-report-set":   {scope: everywhere, get: supportedReports},
-	"D:quota-used-bytes":       {scope: onContainer, get: quotaUsed},
-	"D:quota-available-bytes":  {scope: onContainer, get: quotaAvailable},
+	"D:quota-used-bytes":       {scope: inQuota, get: quotaUsed},
+	"D:quota-available-bytes":  {scope: inQuota, get: quotaAvailable},
 	"D:current-user-principal": {scope: everywhere, link: currentUser},
 	"D:sync-token":             {scope: onCollection, get: changeTag},
 
 	// RFC 3744
-	"D:owner":                      {scope: scope{levels: owned}, link: ownerIn(principals)},
+	"D:owner":                      {scope: scope{levels: owned}, link: ownerPrincipal},
 	"D:group":                      {scope: everywhere, get: fixed("")},
 	"D:acl":                        {scope: everywhere, get: accessList},
 	"D:acl-restrictions":           {scope: everywhere, get: fixed("<D:grant-only/><D:no-invert/>")},
 	"D:inherited-acl-set":          {scope: everywhere, get: fixed("")},
 	"D:current-user-privilege-set": {scope: everywhere, get: userPrivileges},
-	"D:supported-privilege-set":    {scope: everywhere, get: fixed(allPrivileges.describe())},
+	"D:supported-privilege-set":    {scope: everywhere, get: supportedPrivileges},
 	"D:principal-collection-set":   {scope: everywhere, link: principalCollection},
 	"D:principal-URL":              {scope: onPrincipal, link: ownerIn(principals)},
 	"D:alternate-URI-set":          {scope: onPrincipal, get: mailtoURI},
@@ -85,6 +89,11 @@ var liveProperties = map[string]property{
 	"C:calendar-home-set":                {scope: scope{levels: atRoot | atPrincipal}, link: ownerIn(calendars)},
 	"C:calendar-user-address-set":        {scope: onPrincipal, get: userAddresses},
 	"C:calendar-user-type":               {scope: onPrincipal, get: fixed("INDIVIDUAL")},
+	"C:schedule-inbox-URL":               {scope: onPrincipal, link: inHome(collection.InboxName)},
+	"C:schedule-outbox-URL":              {scope: onPrincipal, link: inHome(collection.OutboxName)},
+	"C:schedule-default-calendar-URL":    {scope: scope{levels: atCollection, roles: inbox}, link: inHome(collection.DefaultName)},
+	"C:schedule-tag":                     {scope: onObject, get: scheduleTag},
+	"C:max-attendees-per-instance":       {scope: onEvents, get: fixed(strconv.Itoa(itip.MaxAttendees))},
 	"C:calendar-description":             {scope: onCalendar, field: descriptionField},
 	"C:calendar-timezone":                {scope: onCalendar, field: timeZoneField, validate: checkTimeZone},
 	"C:supported-calendar-component-set": {scope: onCalendar, get: components, initialize: setComponents},
@@ -101,8 +110,9 @@ var liveProperties = map[string]property{
 	"CR:supported-collation-set": {scope: inAddressBooks, get: supportedCollations},
 
 	// Apple. Its calendar-order is a dead property.
-	"CS:getctag":       {scope: onContainer, get: changeTag},
-	"A:calendar-color": {scope: onCollection, inAllprop: true, field: colorField},
+	"CS:email-address-set": {scope: onPrincipal, get: emailAddresses},
+	"CS:getctag":           {scope: onContainer, get: changeTag},
+	"A:calendar-color":     {scope: onCollection, inAllprop: true, field: colorField},
 }
 
 var liveNames = slices.Sorted(maps.Keys(liveProperties))
@@ -137,16 +147,25 @@ func plain(text func(*resource) string) getter {
 	return func(_ *request, r *resource) (string, error) { return text(r), nil }
 }
 
-func contentType(r *resource) string   { return r.tree.contentType() }
-func contentLength(r *resource) string { return strconv.FormatInt(r.entry.Size, 10) }
-func lastModified(r *resource) string  { return r.entry.Modified().Format(http.TimeFormat) }
+func contentType(r *resource) string  { return r.tree.contentType() }
+func lastModified(r *resource) string { return r.entry.Modified().Format(http.TimeFormat) }
+
+func contentLength(q *request, r *resource) (string, error) {
+	if !r.plays(shared) {
+		return strconv.FormatInt(r.entry.Size, 10), nil
+	}
+	err := q.load(r) // the user may see only a part
+	return strconv.Itoa(len(r.data)), err
+}
+
+var schedulingTypes = map[role]string{inbox: "C:schedule-inbox", outbox: "C:schedule-outbox"}
 
 func resourceType(_ *request, r *resource) (string, error) {
 	switch r.level {
 	case atObject:
 		return "", nil
 	case atCollection:
-		return "<D:collection/>" + tag(r.tree.resourceType, ""), nil
+		return "<D:collection/>" + tag(cmp.Or(schedulingTypes[r.role()], r.tree.resourceType), ""), nil
 	case atPrincipal:
 		return "<D:collection/><D:principal/>", nil
 	}
@@ -162,6 +181,10 @@ func checkResourceType(at location, _ *collection.Properties, e *element) *rejec
 
 // displayName returns the name of a resource that has no stored title.
 func displayName(q *request, r *resource) (string, error) {
+	if r.is(atPrincipal) {
+		p, err := q.view.Person(q.Context(), r.owner.ID)
+		return escape(p.Name), err
+	}
 	if !r.is(atCollection) {
 		return escape(r.owner.Address.String()), nil
 	}
@@ -180,10 +203,10 @@ func changeTag(q *request, r *resource) (string, error) {
 	if r.is(atCollection) {
 		return escape(r.folder.Token()), nil
 	}
-	list, err := r.owner.store.List(q.Context(), r.tree.kind)
+	list, err := q.homeMembers(r)
 	var parts []string
 	for _, c := range list {
-		parts = append(parts, c.Name, c.Token())
+		parts = append(parts, c.collection, c.folder.Token())
 	}
 	return fingerprint(strings.Join(parts, "\n")), err
 }

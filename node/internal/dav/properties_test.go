@@ -12,11 +12,11 @@ func TestDiscovery(t *testing.T) {
 	f.find("/dav", "<D:current-user-principal/>").want(207, href(self))
 	f.find(self, "<C:calendar-home-set/><CR:addressbook-home-set/><C:calendar-user-address-set/>").
 		want(207, href(home), href("/dav/addressbooks/ID/"), href("mailto:ann@example.org"))
-	f.do("PROPFIND /dav/", "").lists("dav principals ID calendars ID default addressbooks ID default").want(207, "Kontakte", "!Not Found", "!sync-token")
+	f.do("PROPFIND /dav/", "").lists("dav principals ID calendars ID default schedule-inbox schedule-outbox addressbooks ID default").want(207, "Kontakte", "!Not Found", "!sync-token")
 	f.find(cal, "<D:supported-report-set/><D:current-user-privilege-set/>").want(207, "C:calendar-query", "<D:bind/>", "!addressbook-query")
 	f.find(cal, "<D:unknown/>").want(207, "404 Not Found", "!200 OK")
 	f.find(cal, "<D:unknown/>", "Brief: t").want(207, "!404", "200 OK")
-	f.find(home, "<D:unknown/>", "Depth: 1", "Prefer: return=minimal, depth-noroot").lists("default").want(207, "!404")
+	f.find(home, "<D:unknown/>", "Depth: 1", "Prefer: return=minimal, depth-noroot").lists("default schedule-inbox schedule-outbox").want(207, "!404")
 	f.find(home, "", "Depth: 2").want(400)
 	f.do("PROPFIND "+cal, document("D:propfind", "<D:propname/>")).want(207, "<D:sync-token/>", "!data:")
 	f.do("PROPFIND "+cal, document("D:propfind", "<D:allprop/><D:include><D:owner/></D:include>")).want(207, href(self), "<C:calendar/>")
@@ -34,7 +34,7 @@ func TestPrincipalReports(t *testing.T) {
 	}
 	f.report("/dav/principals/", "D:principal-search-property-set", "").want(200, "<D:displayname/>")
 	f.report("/dav/principals/", "D:principal-match", "<D:self/>").lists("ID")
-	f.report(home, "D:principal-match", "<D:principal-property><D:owner/></D:principal-property>").lists("default")
+	f.report(home, "D:principal-match", "<D:principal-property><D:owner/></D:principal-property>").lists("default schedule-inbox schedule-outbox")
 	f.report(cal, "D:acl-principal-prop-set", "").lists("ID")
 	f.report(cal, "D:expand-property", `<D:property name="owner"><D:property name="displayname"/></D:property>`).
 		want(207, "<D:owner><D:response>", "ann@example.org")

@@ -126,6 +126,9 @@ func (s *selection) valueOf(q *request, r *resource, name string) (v value, err 
 		}
 	}
 	switch {
+	case name == transparency && onEvents.has(r.location):
+		v.element = defaultTransparency(r.location)
+		return v, nil
 	case applies && p.get != nil:
 		content, err := p.get(q, r)
 		v.element = tag(name, content)
@@ -135,7 +138,7 @@ func (s *selection) valueOf(q *request, r *resource, name string) (v value, err 
 	}
 	to := p.link(q, r)
 	switch {
-	case !q.handler.offers(to.tree):
+	case !q.handler.offers(to.tree), to.tree != principals && to.account != q.user.ID:
 		err = errAbsent
 	case s.nested[name] != nil:
 		v.expanded, err = q.resolve(to)

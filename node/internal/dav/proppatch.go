@@ -87,6 +87,10 @@ func (p *patch) change(at location, stored *collection.Properties, name string) 
 		return live.initialize(at, stored, e)
 	case isLive && live.field == nil, slices.Contains(reservedProperties, name):
 		return errProtected
+	case at.plays(outbox | colleagues):
+		return errBuiltIn
+	case name == transparency && !validTransparency(e):
+		return reject(http.StatusConflict, "the value must be opaque or transparent")
 	case isLive && !at.is(atCollection):
 		return errProtected
 	case !onContainer.has(at) && e == nil:
@@ -158,10 +162,10 @@ func (p *patch) sendMultistatus(q *request) {
 }
 
 func (p *patch) store(q *request, r *resource) error {
-	if !onContainer.has(r.location) {
+	if !onContainer.has(r.location) || r.plays(outbox|colleagues) {
 		return p.apply(r.location, new(collection.Properties))
 	}
-	err := r.owner.store.SetProperties(q.Context(), r.propertyHolder(), func(stored *collection.Properties) error {
+	err := setProperties(q, r, func(stored *collection.Properties) error {
 		if _, err := q.resolveTarget(); err != nil { // again, now that no other change can intervene
 			return err
 		}
@@ -176,4 +180,11 @@ func (p *patch) store(q *request, r *resource) error {
 		}
 	}
 	return errPatch
+}
+
+func setProperties(q *request, r *resource, change func(*collection.Properties) error) error {
+	if r.plays(shared) {
+		return r.folder.shared.Customize(q.Context(), change)
+	}
+	return r.owner.store.SetProperties(q.Context(), r.propertyHolder(), change)
 }

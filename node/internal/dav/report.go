@@ -19,8 +19,8 @@ type report struct {
 }
 
 var (
-	inCalendars    = scope{atHome | atCollection | atObject, calendars}
-	inAddressBooks = scope{atHome | atCollection | atObject, addressBooks}
+	inCalendars    = scope{levels: atHome | atCollection | atObject, tree: calendars}
+	inAddressBooks = scope{levels: atHome | atCollection | atObject, tree: addressBooks}
 )
 
 // reports is set by init, because reports return properties and a property lists the reports.
@@ -33,7 +33,7 @@ func init() {
 		{"CR:addressbook-multiget", inAddressBooks, reportMultiget},
 		{"C:calendar-query", inCalendars, reportCalendarQuery},
 		{"CR:addressbook-query", inAddressBooks, reportAddressQuery},
-		{"C:free-busy-query", scope{atHome | atCollection, calendars}, reportFreeBusy},
+		{"C:free-busy-query", scope{atHome | atCollection, calendars, ordinary | shared}, reportFreeBusy},
 		{"D:expand-property", everywhere, reportExpansion},
 		{"D:acl-principal-prop-set", everywhere, withoutDepth(reportACLPrincipals)},
 		{"D:principal-match", scope{levels: anyLevel &^ atObject}, withoutDepth(reportPrincipalMatch)},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey/internal/ical"
 	"github.com/covey-mail/covey/internal/memory"
+	usercal "github.com/covey-mail/covey/internal/service/calendars"
 )
 
 const (
@@ -23,6 +24,7 @@ type request struct {
 	*http.Request
 	handler *Handler
 	user    *principal // who has logged in; a resource has its own owner
+	view    *usercal.User
 	target  location
 	ifLists []ifList
 	zone    *ical.TimeZone // for floating times, if a query names one

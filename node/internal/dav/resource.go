@@ -15,7 +15,7 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A principal is an account that a request deals with.
+// A principal is an account that a request deals with. For others than the user, it has only the Account.
 type principal struct {
 	directory.Account
 	mail      *mailbox.Account
@@ -27,21 +27,18 @@ type principal struct {
 // A resource is something that exists at a location.
 type resource struct {
 	location
-	owner  *principal
+	owner  *principal        // of the home, even for a shared calendar
 	folder *folder           // of a collection or an object; see also request.properties
 	entry  *collection.Entry // of an object
 	data   []byte            // set by load
 }
 
-// A folder is a collection with what the request has read about it.
-type folder struct {
-	*collection.Collection
-	properties *collection.Properties
-	zone       *ical.TimeZone
-}
-
 // ownerOf returns the owner of a location, if the user has access to it.
 func (q *request) ownerOf(l location) (*principal, error) {
+	if l.is(atPrincipal) && l.account != q.user.ID {
+		p, err := q.view.Person(q.Context(), l.account)
+		return &principal{Account: p.Account}, err
+	}
 	if l.account != 0 && l.account != q.user.ID {
 		return nil, errForeign
 	}
@@ -75,13 +72,13 @@ func (q *request) resolve(l location) (*resource, error) {
 	case !l.is(atCollection | atObject):
 		return &resource{location: l, owner: owner}, nil
 	}
-	c, err := owner.store.Collection(q.Context(), l.key())
+	f, err := q.openFolder(l)
 	if err != nil {
 		return nil, err
 	}
-	r := &resource{location: l, owner: owner, folder: &folder{Collection: c}}
+	r := &resource{location: l, owner: owner, folder: f}
 	if l.is(atObject) {
-		r.entry, err = c.Lookup(q.Context(), l.object)
+		r.entry, err = f.Lookup(q.Context(), l.object)
 	}
 	return r, err
 }
@@ -127,11 +124,7 @@ func (q *request) subcollections(r *resource) (list []*resource, err error) {
 		own, err := q.resolve(r.tree.of(q.user.ID))
 		return []*resource{own}, err
 	case atHome:
-		all, err := r.owner.store.List(q.Context(), r.tree.kind)
-		for _, c := range all {
-			list = append(list, &resource{location: r.child(c.Name), owner: r.owner, folder: &folder{Collection: c}})
-		}
-		return list, err
+		return q.homeMembers(r)
 	}
 	return list, nil
 }
@@ -163,7 +156,11 @@ func (q *request) load(r *resource) error {
 	if err := cmp.Or(q.Context().Err(), q.out.check()); err != nil {
 		return err
 	}
-	if err := q.memory.borrow(q.Context(), r.entry.Size); err != nil {
+	size := r.entry.Size
+	if r.plays(shared) { // it is parsed and rewritten
+		size += size + ical.ParseMemory(int(size))
+	}
+	if err := q.memory.borrow(q.Context(), size); err != nil {
 		return err
 	}
 	object, err := r.folder.Read(q.Context(), r.entry)
@@ -181,10 +178,10 @@ func (q *request) properties(r *resource) (*collection.Properties, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.folder = &folder{Collection: holder}
+		r.folder = storedFolder(holder)
 	}
 	if r.folder.properties == nil {
-		p, err := r.folder.Properties(q.Context())
+		p, err := r.folder.stored.Properties(q.Context())
 		if err != nil {
 			return nil, q.noteCorruption(r, err)
 		}

@@ -72,6 +72,9 @@ func (d *device) path(s slot) string { return path.Join(d.paths[s.collection], s
 func (d *device) collections(home string) (paths []string) {
 	list, err := d.List(d.w.t.Context(), home)
 	d.must(err)
+	for _, builtIn := range []string{"schedule-inbox/", "schedule-outbox/", "domain-colleagues/"} {
+		delete(list, builtIn)
+	}
 	for name := range list {
 		paths = append(paths, home+name)
 	}

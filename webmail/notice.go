@@ -19,6 +19,7 @@ type notice struct {
 	Snoozed bool          `json:",omitempty"` // the moves in Undo unsnooze the messages
 	Sent    *undoOffer    `json:",omitempty"` // a just-sent message, which Undo cancels
 	Marked  *undoMark     `json:",omitempty"`
+	Event   *undoEvent    `json:",omitempty"`
 	Renamed *folderRename `json:",omitempty"` // the rename that Undo performs to restore a folder
 }
 

@@ -34,6 +34,9 @@ var pageIncludes = map[string][]string{
 	"pages/settings-mail.html":      {"pages/editor.html", "pages/language.html"},
 	"pages/settings-signature.html": {"pages/editor.html"},
 
+	"pages/event-ask.html":  {"pages/event.html"},
+	"pages/event-edit.html": {"pages/event.html"},
+
 	"pages/message.html": {"pages/list.html"},
 	"pages/print.html":   {"pages/list.html", "pages/message.html"},
 }

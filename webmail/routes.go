@@ -90,6 +90,15 @@ var routes = map[string]func(*request) error{
 	"GET /contacts/export":  on(contactsHandler.exportContacts),
 	"POST /contacts/import": on(contactsHandler.importContacts),
 
+	"GET /calendar/event":   on(eventHandler.showEvent),
+	"GET /calendar/edit":    on(eventHandler.showForm),
+	"POST /calendar/edit":   on(eventHandler.refreshForm),
+	"POST /calendar/save":   on(eventHandler.save),
+	"POST /calendar/move":   on(eventHandler.move),
+	"POST /calendar/delete": on(eventHandler.delete),
+	"POST /calendar/undo":   on(eventHandler.undo),
+	"POST /calendar/answer": on(eventHandler.answer),
+
 	"GET /settings/filters":       on(filtersHandler.showFilters),
 	"POST /settings/filters":      on(filtersHandler.changeFilters),
 	"GET /settings/forwarding":    on(securityHandler.showForwarding),

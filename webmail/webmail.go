@@ -202,6 +202,7 @@ type Server struct {
 	bulkSearchTimeout time.Duration // defaults to the constant bulkSearchTimeout; tests change it
 	orderCache        conversation.Cache
 	previews          previewCache
+	eventDeletions    eventDeletions
 	names             *nameIndex
 }
 

@@ -2,7 +2,7 @@
 // one comma-separated list.
 "use strict";
 (() => {
-	const form = document.querySelector("form.letter");
+	const form = document.querySelector("form.letter, form.event-form");
 	if (!form) return;
 	const element = (tag, attributes, ...content) => {
 		const e = document.createElement(tag);
@@ -146,7 +146,7 @@
 	// addChips replaces a plain field with chips and an input for the address that is being typed.
 	const addChips = (plain) => {
 		const {name, id} = plain, count = plain.parentElement.querySelector("small"), hadFocus = document.activeElement === plain;
-		const label = {to: tr("address field::To recipients"), cc: tr("address field::Cc recipients"), bcc: tr("address field::Bcc recipients")}[name];
+		const label = {to: tr("address field::To recipients"), cc: tr("address field::Cc recipients"), bcc: tr("address field::Bcc recipients")}[name] ?? plain.labels[0].textContent;
 		const box = element("div", {class: "chips", role: "group", "aria-label": label});
 		const initial = split(plain.value), input = plain.matches("input") ? plain : element("input", {id, name, autocomplete: "off", spellcheck: "false", inputmode: "email"});
 		input.setAttribute("aria-describedby", count.id);

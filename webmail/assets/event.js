@@ -1,0 +1,81 @@
+// Keeps the event form consistent: the end follows the start, and the server supplies new busy times and
+// repeat presets. Without this script, a button reloads the form.
+"use strict";
+(() => {
+	const form = document.querySelector(".event-form"), fields = form.elements;
+	const busy = form.querySelector("#busy"), reload = form.querySelector("#check-busy");
+	reload.hidden = true;
+
+	// Times are read as UTC, so that every day has 24 hours.
+	const timeOf = (name) => Date.parse(`${fields[name].value}T${fields[name + "time"].value}Z`);
+	let length = timeOf("end") - timeOf("start");
+	const moveEnd = () => {
+		const end = new Date(timeOf("start") + length).toJSON();
+		if (!end) return;
+		fields.end.value = end.slice(0, 10);
+		fields.endtime.value = end.slice(11, 16);
+	};
+
+	// A weekly event on one day follows its start.
+	const followWeekday = () => {
+		const checked = form.querySelectorAll(".if-weekly :checked"), day = fields["day" + new Date(fields.start.value).getUTCDay()];
+		if (!day || checked.length > 1) return;
+		for (const box of checked) box.checked = false;
+		day.checked = true;
+	};
+
+	// The table is one stop for the Tab key. The arrow keys move within it.
+	const setTabStop = (time) => {
+		const stop = busy.querySelector(time ? `[value="${time}"]` : ".chosen button");
+		for (const button of busy.querySelectorAll("button")) button.tabIndex = stop && button !== stop ? -1 : 0;
+		if (time) stop?.focus();
+	};
+
+	let latest = 0, timer;
+	const refresh = async (request) => {
+		const body = new URLSearchParams(new FormData(form));
+		const html = await fetch("/calendar/edit", {method: "POST", body}).then((r) => r.text()).catch(() => "");
+		if (request !== latest) return;
+		const page = new DOMParser().parseFromString(html, "text/html"), table = page.querySelector("#busy");
+		const focused = busy.querySelector(":focus")?.value;
+		busy.replaceChildren(...table?.childNodes ?? []); // old times would mislead
+		busy.removeAttribute("aria-busy");
+		reload.hidden = Boolean(table);
+		setTabStop(focused);
+		const presets = page.querySelector("[name=repeat]"), chosen = fields.repeat.value;
+		if (!presets?.querySelector(`[value="${chosen}"]`) || presets.textContent === fields.repeat.textContent) return;
+		fields.repeat.replaceChildren(...presets.children);
+		fields.repeat.value = chosen;
+	};
+
+	form.addEventListener("change", ({target}) => {
+		if (target.matches("[name^=start]")) moveEnd();
+		if (target.matches("[name=end], [name=endtime]")) length = timeOf("end") - timeOf("start");
+		// In a stored series, that would change the rule and rule out moving one occurrence.
+		if (target === fields.repeat || target === fields.start && !fields.instance) followWeekday();
+		if (!target.matches("[type=date], [type=time], [name=allday], [name=tz], [name=into], .chips")) return;
+		busy.setAttribute("aria-busy", "true");
+		clearTimeout(timer);
+		timer = setTimeout(refresh, 150, ++latest);
+	});
+	form.addEventListener("keydown", (e) => {
+		if (e.key === "Enter" && (e.ctrlKey || e.metaKey)) {
+			e.preventDefault();
+			form.requestSubmit();
+		}
+	});
+	busy.addEventListener("click", (e) => {
+		const button = e.target.closest("tr")?.querySelector("button:enabled");
+		if (!button) return;
+		e.preventDefault();
+		fields.starttime.value = button.value;
+		fields.starttime.dispatchEvent(new Event("change", {bubbles: true}));
+	});
+	busy.addEventListener("keydown", (e) => {
+		const row = e.target.closest("tr"), next = {ArrowDown: row?.nextElementSibling, ArrowUp: row?.previousElementSibling}[e.key];
+		if (!next) return;
+		e.preventDefault();
+		setTabStop(next.querySelector("button").value);
+	});
+	setTabStop();
+})();

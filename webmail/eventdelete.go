@@ -1,0 +1,149 @@
+package webmail
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/eventedit"
+	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/service/meeting"
+)
+
+const (
+	eventUndoTTL      = 30 * time.Minute
+	maxEventUndos     = 1000
+	maxEventUndoBytes = 2 * ical.MaxSize
+)
+
+// An undoEvent is the part of a notice that offers to undo a deletion.
+type undoEvent struct{ ID, Next string }
+
+// An eventDeletion holds what is needed to undo a deletion.
+type eventDeletion struct {
+	id, calendar, name string
+	account            covey.AccountID
+	time               time.Time
+	before             []byte
+	after              meeting.Result // zero if the whole object was deleted
+	canceled           bool           // guests were notified
+}
+
+// eventDeletions holds the latest deletions on this node. An event does not fit in the notice's cookie,
+// and the store does not retain a series from before an occurrence was removed. The zero value is usable.
+type eventDeletions struct {
+	mu   sync.Mutex      // guards list
+	list []eventDeletion // newest first
+}
+
+func (ds *eventDeletions) add(d eventDeletion) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	ds.list = slices.Insert(ds.list, 0, d)
+	size := 0
+	for i, old := range ds.list {
+		size += len(old.before)
+		if i == maxEventUndos || size > maxEventUndoBytes || d.time.Sub(old.time) > eventUndoTTL {
+			ds.list = slices.Delete(ds.list, i, len(ds.list))
+			return
+		}
+	}
+}
+
+func (ds *eventDeletions) find(account covey.AccountID, id string, now time.Time) (eventDeletion, bool) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	for _, d := range ds.list {
+		if d.account == account && d.id == id {
+			return d, now.Sub(d.time) <= eventUndoTTL
+		}
+	}
+	return eventDeletion{}, false
+}
+
+func (v eventHandler) delete() error {
+	if err := v.parseForm(); err != nil {
+		return err
+	}
+	e, err := v.open()
+	switch {
+	case errors.Is(err, collection.ErrNoObject), err == nil && e.applied:
+		return v.deleted()
+	case errors.Is(err, eventedit.ErrNoOccurrence):
+		return v.stale()
+	case err != nil:
+		return err
+	case !e.writable():
+		return errEventReadOnly
+	case !e.hasTag(v.r.FormValue("etag")):
+		return v.stale()
+	}
+	q := eventQuestion{Fields: e.Fields(), Scopes: e.scopes(), Notifies: e.organizes(), Declines: e.invited() && !e.Canceled()}
+	if !v.answered(q) {
+		return v.ask(q)
+	}
+	d := eventDeletion{
+		id: v.changeID(), calendar: e.calendar.ID, name: e.object.Name, account: v.account.ID,
+		time: v.s.cfg.Now(), before: e.object.Data, canceled: q.Notifies,
+	}
+	if err := e.Delete(v.scope(), d.time); err != nil {
+		return v.explainEdit(err)
+	}
+	data := e.Encode(d.id)
+	result, err := e.calendar.Apply(v.r.Context(), e.replacement(data))
+	if err != nil {
+		return err
+	}
+	if data != nil {
+		d.after = result
+	}
+	v.s.eventDeletions.add(d)
+	return v.deleted()
+}
+
+func (v eventHandler) deleted() error {
+	n := notice{Text: v.lang.T("Event deleted.")}
+	if d, ok := v.s.eventDeletions.find(v.account.ID, v.changeID(), v.s.cfg.Now()); ok {
+		n.Event = &undoEvent{d.id, v.next()}
+	}
+	return v.finish(n)
+}
+
+func (v eventHandler) undo() error {
+	if err := v.parseForm(); err != nil {
+		return err
+	}
+	d, ok := v.s.eventDeletions.find(v.account.ID, v.r.FormValue("id"), v.s.cfg.Now())
+	if !ok {
+		return v.finish(notice{Text: v.lang.T("This deletion can no longer be undone here."), Problem: true})
+	}
+	c, err := v.openCalendar(d.calendar)
+	if err != nil {
+		return err
+	}
+	if err := v.reserve(3 * ical.ParseMemory(len(d.before))); err != nil {
+		return err
+	}
+	e, err := eventedit.Parse(d.before, calendarZone(v.request))
+	if err != nil {
+		return err
+	}
+	if d.canceled {
+		e.Supersede(v.s.cfg.Now())
+	}
+	ch := meeting.Change{Name: d.name, Data: e.Encode(v.changeID()), If: collection.IfAbsent}
+	if d.after.ETag != "" {
+		ch = replaceEvent(d.name, ch.Data, d.after.ETag, d.after.ScheduleTag)
+	}
+	_, err = c.Apply(v.r.Context(), ch)
+	switch {
+	case err == nil || v.wrote(c, d.name):
+		return v.finish(notice{Text: v.lang.T("Event restored.")})
+	case errors.Is(err, covey.Conflict):
+		return v.stale()
+	}
+	return err
+}

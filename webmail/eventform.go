@@ -1,0 +1,189 @@
+package webmail
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/eventedit"
+	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/submission"
+	"github.com/covey-mail/covey/webmail/calendar"
+)
+
+type eventFormPage struct {
+	Form, Hidden  url.Values
+	Back, Problem string
+	Stored        *eventFacts // shown in a conflict, and to a guest
+	Invited       bool        // only personal fields can be changed
+	Shared        bool
+	Busy          *busyTable
+
+	Calendars, Patterns, Weekdays, Reminders []eventOption
+}
+
+type eventOption struct {
+	Value, Label string
+	Selected     bool
+}
+
+// form returns a copy of the request's fields.
+func (v eventHandler) form() eventForm {
+	return eventForm{maps.Clone(v.r.Form), v.lang, calendarZone(v.request)}
+}
+
+func (v eventHandler) showForm() error {
+	isNew := v.r.FormValue("name") == ""
+	f := v.form()
+	f.Set("id", submission.NewID())
+	if isNew {
+		f.fill(eventedit.Fields{Title: f.Get("title"), When: v.suggestedTime(f)})
+		return v.renderForm(f, nil, nil)
+	}
+	e, err := v.open()
+	if err != nil {
+		return err
+	}
+	if !e.writable() {
+		return errEventReadOnly
+	}
+	f.fill(e.Fields())
+	f.Set("version", e.Version())
+	return v.renderForm(f, e, nil)
+}
+
+// suggestedTime completes the times in the URL of a new event.
+func (v eventHandler) suggestedTime(f eventForm) eventedit.When {
+	if w, err := f.when(); err == nil {
+		return w
+	}
+	soon := v.s.cfg.Now().In(f.zone).Add(time.Hour)
+	date, clock, _ := strings.Cut(f.Get("start"), "T")
+	text := cmp.Or(date, soon.Format(time.DateOnly)) + "T" + cmp.Or(clock, soon.Format("15")+":00")
+	start, err := time.ParseInLocation(eventTimeLayout, text, f.zone)
+	if err != nil {
+		start = soon
+	}
+	return eventedit.When{Start: start, End: start.Add(time.Hour)}
+}
+
+// refreshForm shows the posted form again with current busy times, and saves nothing.
+func (v eventHandler) refreshForm() error {
+	if err := v.parseForm(); err != nil {
+		return err
+	}
+	f := v.form()
+	w, problem := f.when()
+	picked, err := time.ParseInLocation(eventTimeLayout, f.Get("start")+"T"+f.Get("pick"), w.Start.Location())
+	if problem == nil && err == nil && !w.AllDay {
+		f.setWhen(eventedit.When{Start: picked, End: picked.Add(w.End.Sub(w.Start))})
+	}
+	e, err := v.open()
+	if err != nil {
+		e = nil // it is new, or saving will report the error
+	}
+	return v.renderForm(f, e, problem)
+}
+
+// renderForm shows the form for e, which is nil for a new event.
+func (v eventHandler) renderForm(f eventForm, e *openEvent, problem error) error {
+	p := eventFormPage{Form: f.Values, Hidden: url.Values{}, Back: v.next(), Reminders: f.reminders(), Weekdays: f.weekdays()}
+	for _, name := range []string{"calendar", "name", "instance", "version", "id", "next"} {
+		p.Hidden[name] = f.Values[name]
+	}
+	status := http.StatusOK
+	if problem != nil {
+		explained := explainError(v.request, problem)
+		status, p.Problem = explained.Status, explained.Text
+	}
+	title := v.lang.T("New event")
+	if e != nil {
+		title = v.lang.T("Edit event")
+		p.Invited = e.invited()
+		p.Shared = e.calendar.Shared
+		if p.Invited || errors.Is(problem, covey.Conflict) {
+			p.Stored = new(v.facts(e))
+		}
+	}
+	owner := v.account.Address
+	list, err := v.calendars().List(v.r.Context())
+	if err != nil {
+		return err
+	}
+	for _, c := range list {
+		takesEvents := len(c.Properties.Components) == 0 || slices.Contains(c.Properties.Components, "VEVENT")
+		selected := c.ID == cmp.Or(f.Get("into"), f.Get("calendar"))
+		if c.Writable && takesEvents && (e == nil || c.Owner.ID == e.calendar.Owner.ID) {
+			p.Calendars = append(p.Calendars, eventOption{c.ID, v.calendarName(c), selected})
+		}
+		if selected {
+			owner = c.Owner.Address
+		}
+	}
+	w, err := f.when()
+	if err == nil && !p.Invited {
+		f.setWhen(w)
+		guests, _ := f.guests(nil) // saving reports an invalid address
+		p.Busy = v.busyTable(owner, guests, w)
+	}
+	p.Patterns = f.patterns()
+	return v.render(status, "", pageData{name: "event-edit", Title: title, Page: p})
+}
+
+// patterns returns the presets for the start date.
+func (f eventForm) patterns() []eventOption {
+	start, _ := time.Parse(time.DateOnly, f.Get("start")) // saving reports an invalid date
+	options := []eventOption{{Label: f.lang.T("Does not repeat")}}
+	for _, p := range repeatPatterns {
+		o := eventOption{Value: string(p), Selected: string(p) == f.Get("repeat")}
+		o.Label = recurrenceText(f.lang, calendar.Recurrence{Start: start.Format("20060102"), Rules: []string{p.Rule(start)}}, nil)
+		offered := true
+		switch p {
+		case everyWeekday:
+			o.Label = f.lang.T("every weekday")
+		case eventedit.Weekly:
+			o.Label = f.lang.T("every week")
+		case eventedit.NthWeekday:
+			offered = eventedit.Ordinal(start) < 5
+		case eventedit.LastWeekday:
+			offered = start.AddDate(0, 0, 7).Month() != start.Month()
+		case eventedit.Custom:
+			o.Label = f.lang.T("as set in another app")
+			offered = false
+		}
+		if offered || o.Selected {
+			options = append(options, o)
+		}
+	}
+	return options
+}
+
+func (f eventForm) weekdays() (options []eventOption) {
+	for i := range 7 {
+		day := time.Time{}.AddDate(0, 0, i) // from Monday
+		name := "day" + strconv.Itoa(int(day.Weekday()))
+		options = append(options, eventOption{name, f.lang.Date(day, i18n.Text("date::{wd}")), f.Has(name)})
+	}
+	return options
+}
+
+func (f eventForm) reminders() []eventOption {
+	choices := []int{0, 5, 10, 15, 30, 60, 120, 24 * 60, 2 * 24 * 60, 7 * 24 * 60}
+	if current, err := strconv.Atoi(f.Get("reminder")); err == nil {
+		choices = append(choices, current)
+		slices.Sort(choices)
+	}
+	options := []eventOption{{Label: f.lang.T("No reminder")}}
+	for _, minutes := range slices.Compact(choices) {
+		value := strconv.Itoa(minutes)
+		options = append(options, eventOption{value, reminderText(f.lang, minutes), value == f.Get("reminder")})
+	}
+	return options
+}

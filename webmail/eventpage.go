@@ -1,0 +1,158 @@
+package webmail
+
+import (
+	"cmp"
+	"html/template"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/eventedit"
+	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/itip"
+	"github.com/covey-mail/covey/internal/service/calendars"
+	"github.com/covey-mail/covey/internal/service/meeting"
+	"github.com/covey-mail/covey/webmail/calendar"
+)
+
+// eventFacts describe an occurrence in words.
+type eventFacts struct {
+	Title, When, InOwnZone, Recurrence, Reminder, Calendar string
+
+	Place, Notes            template.HTML
+	Organizer               eventedit.Guest
+	Guests                  []guestRow
+	Private, Free, Canceled bool
+}
+
+type guestRow struct {
+	eventedit.Guest
+	Status      string // PARTSTAT
+	Undelivered bool
+}
+
+type eventPage struct {
+	eventFacts
+	Hidden                    url.Values
+	Back, Edit                string // URLs
+	Writable, Invited, Recurs bool
+	Answer                    string // the user's PARTSTAT
+}
+
+func (v eventHandler) showEvent() error {
+	e, err := v.open()
+	if err != nil {
+		return err
+	}
+	p := eventPage{eventFacts: v.facts(e), Back: v.next(), Writable: e.writable(), Invited: e.invited(), Recurs: e.Recurs()}
+	if v.r.FormValue("next") == "" {
+		p.Back = href("/calendar", "date", e.Start.In(calendarZone(v.request)).Format(time.DateOnly))
+	}
+	p.Hidden = url.Values{"calendar": {e.calendar.ID}, "name": {e.object.Name}, "next": {p.Back}}
+	if e.Recurs() {
+		p.Hidden.Set("instance", strconv.FormatInt(e.RecurrenceID.Unix(), 10))
+	}
+	p.Edit = "/calendar/edit?" + p.Hidden.Encode()
+	p.Hidden.Set("etag", e.tag())
+	for _, g := range p.Guests {
+		if strings.EqualFold(g.Address, e.role.Address.String()) {
+			p.Answer = g.Status
+		}
+	}
+	return v.show("event", p.Title, "", p)
+}
+
+func (v eventHandler) facts(e *openEvent) eventFacts {
+	f, zone := e.Fields(), calendarZone(v.request)
+	facts := eventFacts{
+		Title:      cmp.Or(f.Title, v.lang.T("(no title)")),
+		When:       eventTimeText(v.lang, f.When, zone),
+		Recurrence: recurrenceText(v.lang, recurrenceOf(e.Series()), zone),
+		Calendar:   v.calendarName(e.calendar),
+		Place:      linkedText(v.lang, f.Place),
+		Notes:      eventDetails(v.lang, &calendar.Event{Details: f.Notes}),
+		Organizer:  eventedit.GuestOf(e.Component.Line("ORGANIZER")),
+		Private:    f.Private,
+		Free:       f.Free,
+		Canceled:   e.Canceled(),
+	}
+	if e.hidden() {
+		facts.Title = v.lang.T("Busy")
+	}
+	if own := eventTimeText(v.lang, f.When, f.Start.Location()); own != facts.When {
+		facts.InOwnZone = own + " (" + f.Start.Location().String() + ")"
+	}
+	if f.Reminder.On {
+		facts.Reminder = reminderText(v.lang, f.Reminder.Minutes)
+	}
+	for l := range e.Component.All("ATTENDEE") {
+		row := guestRow{Guest: eventedit.GuestOf(l), Status: strings.ToUpper(l.Param("PARTSTAT"))}
+		class, _, _ := strings.Cut(l.Param("SCHEDULE-STATUS"), ".")
+		row.Undelivered = class == "3" || class == "5" // RFC 6638 section 3.2.9
+		if row.Address == "" || !strings.EqualFold(row.Address, facts.Organizer.Address) {
+			facts.Guests = append(facts.Guests, row)
+		}
+	}
+	return facts
+}
+
+func (v eventHandler) calendarName(c *calendars.Calendar) string {
+	if c.Shared {
+		return c.Label()
+	}
+	return collectionsHandler(v).titleOf(c.Key, c.Properties.Title)
+}
+
+func eventTimeText(lang *i18n.Language, w eventedit.When, zone *time.Location) string {
+	start, end := w.Start.In(zone), w.End.In(zone)
+	layout := i18n.LongDateTime
+	if w.AllDay {
+		layout = i18n.LongDate
+		start, end = w.Days()
+	}
+	from, to := lang.Date(start, layout), lang.Date(end, layout)
+	if from == to {
+		return from
+	}
+	if start.Format(time.DateOnly) == end.Format(time.DateOnly) {
+		to = end.Format("15:04")
+	}
+	return from + " – " + to
+}
+
+func reminderText(lang *i18n.Language, minutes int) string {
+	switch {
+	case minutes == 0:
+		return lang.T("At the start")
+	case minutes%(24*60) == 0:
+		return lang.N(minutes/(24*60), "{n} day before", "{n} days before")
+	case minutes%60 == 0:
+		return lang.N(minutes/60, "{n} hour before", "{n} hours before")
+	}
+	return lang.N(minutes, "{n} minute before", "{n} minutes before")
+}
+
+func (v eventHandler) answer() error {
+	if err := v.parseForm(); err != nil {
+		return err
+	}
+	e, err := v.open()
+	if err != nil {
+		return err
+	}
+	status, ok := map[string]itip.PartStat{"yes": itip.Accepted, "maybe": itip.Tentative, "no": itip.Declined}[v.r.FormValue("do")]
+	if !ok || !e.invited() {
+		return covey.Errorf(covey.Invalid, "not an answer to an invitation")
+	}
+	a := meeting.Answer{Name: e.object.Name, PartStat: status, Zone: ical.InLocation(calendarZone(v.request))}
+	if v.scope() == eventedit.This {
+		a.Instance = e.RecurrenceID
+	}
+	if err := e.calendar.Answer(v.r.Context(), a); err != nil {
+		return err
+	}
+	return v.finish(notice{Text: v.lang.T("Your response was saved.")})
+}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/covey-mail/covey/internal/ctxtime"
@@ -9,11 +10,18 @@ import (
 	"github.com/covey-mail/covey/submission"
 )
 
-// newMeetingSender creates the service that sends invitations, and returns the function that runs it.
+// newMeetingSender creates the services that send and receive invitations, and returns the function that runs them.
 func newMeetingSender(n *Node) (run func(context.Context)) {
 	n.meetingSender = meetingmail.NewSender(meetingSenderConfig(n))
 	n.metrics.MustRegister(n.meetingSender.Collectors()...)
-	return func(ctx context.Context) { n.meetingSender.Run(ctx, ctxtime.Tick(ctx, repliesInterval)) }
+	receiver := meetingmail.NewReceiver(n.meetingSender, n.memory.requests)
+	n.metrics.MustRegister(receiver.Collectors()...)
+	return func(ctx context.Context) {
+		var wg sync.WaitGroup
+		wg.Go(func() { receiver.Run(ctx, ctxtime.Tick(ctx, repliesInterval)) })
+		n.meetingSender.Run(ctx, ctxtime.Tick(ctx, repliesInterval))
+		wg.Wait()
+	}
 }
 
 func meetingSenderConfig(n *Node) meetingmail.Config {

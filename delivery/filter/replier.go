@@ -23,6 +23,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/internal/imip"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/outbound/mx"
@@ -185,7 +186,7 @@ func (p *Replier) processShard(ctx context.Context, id covey.ShardID) (last erro
 
 // process sends a pending reply if the message qualifies for one, and marks it as done.
 func (p *Replier) process(ctx context.Context, id covey.ShardID, r storage.Reader, pending storage.Owed) error {
-	if pending.Key == storage.OutboxMarker { // meetings have their own worker
+	if pending.Key == storage.OutboxMarker || strings.HasPrefix(pending.Key, imip.KeyPrefix) { // meetings have their own worker
 		return nil
 	}
 	if pending.Value[0] == pendingRejection {

@@ -59,6 +59,10 @@ type SorterConfig struct {
 	// run, and filters only choose a folder and flags.
 	Actions func() bool
 
+	// Meetings reports whether invitations are applied to calendars, and all nodes support
+	// storage.Filed.Meeting. If it is nil, they are not.
+	Meetings func() bool
+
 	// Uploaded opens a large message; see mailbox.Service.Uploaded. Scripts need it.
 	Uploaded func(context.Context, covey.ShardID, storage.Body) (io.ReaderAt, error)
 
@@ -149,21 +153,28 @@ func (s *Sorter) filter(id covey.ShardID, command []byte) []byte {
 		return command
 	}
 	defer m.content.release()
+	meeting := s.findMeeting(m)
 	runs, changed := s.decideAll(r, m)
 	s.logDecisions(d.ID, m)
 	s.judgeForwards(&d)
 	// judgeForwards has removed the accounts that keep no copy, and filters apply only to that copy.
 	for i := range d.Recipients {
-		x := runs[d.Recipients[i].Account]
-		if x == nil || d.Recipients[i].Mailbox != storage.Inbox && !x.decision.Junk {
-			continue
+		rcpt := &d.Recipients[i]
+		var filed storage.Filed
+		if x := runs[rcpt.Account]; x != nil && (rcpt.Mailbox == storage.Inbox || x.decision.Junk) {
+			x.rcpt, x.filed, x.events = rcpt, storage.Filed{}, nil
+			x.apply()
+			filed = x.filed
+			changed = changed || rcpt.Mailbox != storage.Inbox
 		}
-		x.rcpt, x.filed, x.events = &d.Recipients[i], storage.Filed{}, nil
-		if x.apply(); x.filed != (storage.Filed{}) {
-			x.filed.Recipient = uint32(i)
-			d.Filed = append(d.Filed, x.filed)
+		if meeting != nil {
+			filed.Meeting = meeting.record(r, rcpt, filed.Actions)
 		}
-		changed = changed || len(d.Filed) > 0 || x.rcpt.Mailbox != storage.Inbox
+		if filed != (storage.Filed{}) {
+			filed.Recipient = uint32(i)
+			d.Filed = append(d.Filed, filed)
+			changed = true
+		}
 	}
 	if !changed && d.Outgoing == nil {
 		return command
@@ -208,7 +219,7 @@ func (s *Sorter) decideAll(r storage.Reader, m *mail) (runs map[covey.AccountID]
 	unneeded := standIns(d)
 	for i := range d.Recipients {
 		rcpt := &d.Recipients[i]
-		if move, _ := r.MoveState(rcpt.Account); move.Phase != storage.Settled && move.Phase != storage.Leaving {
+		if !sortsFor(r, rcpt.Account) {
 			continue // the shard that stores the message decides, and would take a folder for the sender's choice
 		}
 		received := rcpt.Prefix
@@ -235,6 +246,12 @@ func (s *Sorter) decideAll(r storage.Reader, m *mail) (runs map[covey.AccountID]
 		}
 	}
 	return runs, changed
+}
+
+// sortsFor reports whether the shard stores an account's new mail, instead of passing it on after a move.
+func sortsFor(r storage.Reader, account covey.AccountID) bool {
+	move, _ := r.MoveState(account)
+	return move.Phase == storage.Settled || move.Phase == storage.Leaving
 }
 
 // returnPath extracts the envelope sender from the fields that package delivery prepends to a

@@ -97,6 +97,12 @@ func (s *Sender) Lead(id covey.ShardID, term uint64) {
 	}
 }
 
+func (s *Sender) ledShards() map[covey.ShardID]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.led)
+}
+
 // Run looks for work on each tick until ctx is done.
 func (s *Sender) Run(ctx context.Context, tick <-chan time.Time) {
 	type result struct {
@@ -166,11 +172,8 @@ func (s *Sender) dueJobs() (due []*job) {
 // markers returns the version of the marker of each outbox that is not empty. It skips a replica that cannot
 // be read, which loses its leadership.
 func (s *Sender) markers() map[owner]uint64 {
-	s.mu.Lock()
-	led := maps.Clone(s.led)
-	s.mu.Unlock()
 	markers := map[owner]uint64{}
-	for shard := range led {
+	for shard := range s.ledShards() {
 		r, err := s.cfg.Local(shard)
 		if err != nil {
 			continue

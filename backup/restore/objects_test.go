@@ -92,3 +92,20 @@ func TestBackupHasAnObjectThatIsBeingEdited(t *testing.T) {
 	saved := must(c.backup().Account(t.Context(), a))
 	equal(t, "objects", saved.Collections[0].Messages, 1)
 }
+
+func TestRestoreLeavesOutTheOutbox(t *testing.T) {
+	t.Parallel()
+	ctx, key := t.Context(), objecttest.Key("work")
+	old := newCluster(t, 1)
+	a := old.addAccount("a")
+	old.objects(a).Set("work/a=1")
+	name := must(must(old.objects(a).Collection(ctx, key)).Entries(ctx))[0].Name
+	data := must(old.objects(a).Get(ctx, key, name)).Data
+	must(old.objects(a).Put(ctx, collection.Put{Key: key, Name: name, Data: data, Private: []byte("p"), Announce: []byte("n")}))
+
+	fresh := newCluster(t, 1)
+	equal(t, "problems", len(must(Cluster(ctx, old.backup(), NewCluster{fresh.dir, fresh.mail}, nil)).Problems), 0)
+	objects := fresh.objects(fresh.locate(a))
+	equal(t, "private data", string(must(objects.Get(ctx, key, name)).Private), "p")
+	equal(t, "announcements", len(must(objects.Announcements(ctx))), 0)
+}

@@ -35,7 +35,7 @@ func (w *model) drawObjects(rt *rapid.T, a covey.AccountID) storage.Command {
 
 func (w *model) drawEdit(rt *rapid.T, a covey.AccountID) storage.CollectionEdit {
 	e := storage.CollectionEdit{
-		Name:   storage.CollectionMark + rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "collection"),
+		Name:   storage.CollectionMark + rapid.SampledFrom([]string{"a", "b", storage.OutboxName[1:]}).Draw(rt, "collection"),
 		Retain: rapid.Bool().Draw(rt, "retain"),
 		Add: &storage.NewObject{
 			Prefix: []byte(storage.CollectionMark),

@@ -78,6 +78,7 @@ func (u *calendarUser) checkViews(t *testing.T) {
 			checkFit(t, u.ctx, view)
 			if view == "agenda" {
 				rules(t, u.ctx, view)
+				do(t, u.ctx, chromedp.EmulateViewport(width, 900))
 			}
 		}
 	}

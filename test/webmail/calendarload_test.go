@@ -44,6 +44,9 @@ func TestCalendarLoadTime(t *testing.T) {
 }
 
 func (u *calendarUser) logLoadTimes(t *testing.T) {
+	u.ctx = browser(t) // storing the events can outlast the first one
+	do(t, u.ctx, chromedp.EmulateViewport(1360, 900))
+	u.cluster.logIn(u.ctx, u.dav.Password)
 	const rounds = 15
 	server, loaded := map[string][]float64{}, map[string][]float64{}
 	for range rounds {

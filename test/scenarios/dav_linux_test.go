@@ -36,6 +36,14 @@ func TestDAVClients(t *testing.T) {
 	t.Run("caldav", func(t *testing.T) {
 		command(t, "", "/usr/bin/python3", "testdata/calendars.py", "https://"+addr(0), s.users[1], sitePassword)
 	})
+	t.Run("scheduling", func(t *testing.T) {
+		for _, args := range [][]string{{"domain", "set", "example.org", "--colleagues", "on"}, {"user", "share-calendar", s.users[2], s.users[1]}} {
+			if _, err := s.nodes[1].Covey(t.Context(), "", args...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		command(t, "", "/usr/bin/python3", "testdata/scheduling.py", "https://"+addr(0), s.users[1], s.users[2], sitePassword)
+	})
 }
 
 func testVdirsyncer(t *testing.T, laptop, phone vdir) {

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -68,9 +69,10 @@ func (s *Service) findCopy(ctx context.Context, a *arrival) error {
 		return err
 	}
 	uid := a.events[0].Line("UID").Text()
-	sum := sha256.Sum256([]byte(uid))
 	a.key = calendars[0].Key
-	a.name = fmt.Sprintf("%x.ics", sum[:16]) // a tombstone has only the name
+	if a.name, err = nameFor(ctx, calendars[0], uid); err != nil {
+		return err
+	}
 	for _, c := range calendars {
 		deleted, err := c.DeletedAt(ctx, a.name)
 		if err != nil {
@@ -158,4 +160,20 @@ func (a *arrival) commit(ctx context.Context, applied itip.Applied) error {
 		return collection.ErrCondition
 	}
 	return err
+}
+
+var plainUID = regexp.MustCompile(`^[\w@.-]{1,200}$`)
+
+// nameFor derives a name from the UID, because a tombstone has only the name. It prefers UID.ics, where
+// some clients store their answer without looking for the event.
+func nameFor(ctx context.Context, c *collection.Collection, uid string) (string, error) {
+	if plainUID.MatchString(uid) {
+		_, err := c.Lookup(ctx, uid+".ics")
+		if errors.Is(err, collection.ErrNoObject) {
+			return uid + ".ics", nil
+		} else if err != nil {
+			return "", err
+		}
+	}
+	return fmt.Sprintf("%.16x.ics", sha256.Sum256([]byte(uid))), nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/emersion/go-imap/v2"
 	"github.com/emersion/go-imap/v2/imapclient"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
@@ -45,7 +46,7 @@ func pastMessages() []pastMessage {
 	}
 }
 
-// Populate creates the domain, the accounts and their mail. It does nothing if the cluster already
+// Populate creates the domain, the accounts, their mail and events. It does nothing if the cluster already
 // has a domain, so what the user has deleted from a kept demo stays deleted.
 func Populate(ctx context.Context, c *admin.Client, s Server) error {
 	domains, err := ops.DomainList.Call(ctx, c, admin.Empty{})
@@ -55,8 +56,11 @@ func Populate(ctx context.Context, c *admin.Client, s Server) error {
 	if err := createAccounts(ctx, c); err != nil {
 		return fmt.Errorf("create the sample accounts: %w", err)
 	}
-	if err := s.withIMAP(ctx, alice, appendPast); err != nil {
-		return fmt.Errorf("store the sample mail: %w", err)
+	var group errgroup.Group
+	group.Go(func() error { return s.withIMAP(ctx, alice, appendPast) })
+	group.Go(func() error { return storeCalendars(ctx, c, time.Now()) })
+	if err := group.Wait(); err != nil {
+		return fmt.Errorf("store the sample mail and events: %w", err)
 	}
 	// These arrive by SMTP, so that the console has something to chart and trace.
 	for name, to := range map[string]string{"welcome": alice, "van": bob, "support": support} {
@@ -121,8 +125,8 @@ func sample(name string, date time.Time) string {
 	}
 	fill := strings.NewReplacer(
 		"\n", "\r\n",
-		"{sent}", date.UTC().Format("20060102T150405Z"),
-		"{next week}", date.AddDate(0, 0, 7).Format("20060102"),
+		"{sent}", date.UTC().Format(utcLayout),
+		"{review hours}", crlf(reviewHours(time.Now())),
 	)
 	return commonHeader(name, date) + fill.Replace(string(text))
 }

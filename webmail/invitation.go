@@ -33,6 +33,7 @@ type invitation struct {
 	File       attachment   // the .ics file; has no URL if the event cannot be added to a calendar
 	Update     *eventUpdate // set if a later message changed the event
 	RSVP       *rsvpPrompt  // nil if no response is expected
+	Calendar   calendarNotes
 }
 
 const (
@@ -43,15 +44,15 @@ const (
 // addEventCards adds cards for the events in a calendar file. It returns false if the file is
 // unreadable or has no events, in which case it is listed as an ordinary attachment.
 func (b *bodyRenderer) addEventCards(f display.File, a attachment) bool {
-	file := new(calendar.File)
-	r, err := f.Open(b.src)
-	if err == nil && len(b.out.Invitations) < maxEventCards {
-		file, err = calendar.Parse(r, f.Part.Param("charset"))
+	if len(b.out.Invitations) >= maxEventCards {
+		return false
 	}
+	file, err := readCalendarPart(f, b.src, b.msg.Date)
 	if err != nil || len(file.Events) == 0 {
 		return false
 	}
-	invited, err := b.rsvpEvent(file)
+	filed, notes := b.compareWithCalendar(file)
+	invited, err := b.rsvpEvent(file, filed)
 	if err != nil {
 		b.v.s.log.Debug("cannot determine whether the user is an invitee", "err", err)
 	}
@@ -61,6 +62,12 @@ func (b *bodyRenderer) addEventCards(f display.File, a attachment) bool {
 		c := eventCard(b.v.lang, e, a)
 		c.Recurrence = recurrenceText(b.v.lang, file.Recurrence(i), zone)
 		c.Update, c.Details = b.findUpdate(e), eventDetails(b.v.lang, e)
+		if i == 0 {
+			c.Calendar = notes
+		}
+		if text := b.v.invitations().outdatedNote(filed); text != "" && (c.Update == nil || !c.Update.all) {
+			c.Update = &eventUpdate{Text: text, all: true}
+		}
 		if invited != nil && invited.event == e && (c.Update == nil || !c.Update.all) {
 			c.RSVP = b.rsvpPrompt(invited)
 		}
@@ -71,11 +78,11 @@ func (b *bodyRenderer) addEventCards(f display.File, a attachment) bool {
 
 // rsvpEvent returns the event in file whose card should show the RSVP buttons, or nil. Only one
 // card per message shows them, because one response covers all events in the message.
-func (b *bodyRenderer) rsvpEvent(file *calendar.File) (*invitee, error) {
+func (b *bodyRenderer) rsvpEvent(file *calendarPart, f *filing) (*invitee, error) {
 	if slices.ContainsFunc(b.out.Invitations, func(c invitation) bool { return c.RSVP != nil }) {
 		return nil, nil
 	}
-	return b.v.invitations().findInvitee(file)
+	return b.v.invitations().inviteeOf(file, f)
 }
 
 // eventDetails returns the event's description as HTML with clickable links.

@@ -226,6 +226,7 @@ type threadRenderer struct {
 	books          addressBooks    // loaded with contacts
 	versions       []eventVersion  // loaded lazily by findUpdate
 	versionsLoaded bool
+	filings        int // see maxFilings
 }
 
 // isUnread reports whether a message is shown as unread. Sent messages and drafts always count as
@@ -375,6 +376,7 @@ type bodyRenderer struct {
 	as        string // "text" to prefer plain text over HTML
 	remote    bool   // show remote images
 	firstFile int    // index of the first attachment that is listed
+	compared  bool   // see compareWithCalendar
 }
 
 // url returns the URL of a resource that belongs to the message.

@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/internal/itip"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/mailbox"
@@ -60,16 +61,25 @@ type rsvpPrompt struct {
 	Message  string       // the invitation, as a submission.MessageRef
 	Response string       // the current response, if any
 	Choices  []rsvpChoice // the responses that the user can still choose; empty if the organizer has no address
+
+	FromCalendar bool // Response was not given on this card
+	Gone         bool // the organizer's account was removed
+}
+
+func (b *bodyRenderer) messageRef() string {
+	return submission.MessageRef(&storage.Mailbox{ID: b.Mailbox, Name: b.out.Folder}, b.UID)
 }
 
 // rsvpPrompt returns the prompt for the message's invitation.
 func (b *bodyRenderer) rsvpPrompt(in *invitee) *rsvpPrompt {
-	q := &rsvpPrompt{Message: submission.MessageRef(&storage.Mailbox{ID: b.Mailbox, Name: b.out.Folder}, b.UID)}
+	q := &rsvpPrompt{Message: b.messageRef()}
 	if in.organizer.IsZero() {
+		q.Gone = in.filing != nil
 		return q
 	}
 	for _, a := range rsvpChoices {
-		if b.msg.Flags.Has(a.keyword) {
+		if in.hasAnswered(&a, b.msg.Flags) {
+			q.FromCalendar = !b.msg.Flags.Has(a.keyword)
 			q.Response = b.v.lang.T(a.Label)
 		} else {
 			q.Choices = append(q.Choices, a)
@@ -85,6 +95,17 @@ type invitee struct {
 	guest     string          // the user's address as written in the calendar file
 	from      covey.Address   // the same address, parsed
 	organizer covey.Address   // zero if the organizer has no usable email address
+	unlisted  bool            // invited through a list, so the file does not name guest
+	filing    *filing         // nil if the response is only mailed
+}
+
+// hasAnswered reports whether a is the current response. The calendar counts before the invitation's
+// flags, because calendar apps do not set those.
+func (in *invitee) hasAnswered(a *rsvpChoice, flags covey.Flags) bool {
+	if current := in.filing.response(); current != nil {
+		return current.status == a.status
+	}
+	return flags.Has(a.keyword)
 }
 
 // findInvitee finds the event in a calendar file to which the user is invited. It returns nil if
@@ -132,23 +153,28 @@ func (v rsvpHandler) findInvitee(file *calendar.File) (*invitee, error) {
 
 // findInvitation finds the event in a message that the user can respond to, or returns nil.
 func (v rsvpHandler) findInvitation(o *openMessage) (*invitee, error) {
+	compared := false // the card has announced the changes of only one part
 	for _, f := range display.Choose(o.sum, display.Want{}).Invitations {
-		r, err := f.Open(o.src)
+		part, err := readCalendarPart(f, o.src, o.msg.Date)
 		if err != nil {
 			return nil, err
 		}
-		file, err := calendar.Parse(r, f.Part.Param("charset"))
+		var filed *filing
+		if !compared && part.schedules() {
+			compared = true
+			filed, err = v.filingOf(part, v.reserve)
+		}
 		if err != nil {
 			return nil, err
 		}
-		if in, err := v.findInvitee(file); in != nil || err != nil {
+		if in, err := v.inviteeOf(part, filed); in != nil || err != nil {
 			return in, err
 		}
 	}
 	return nil, nil
 }
 
-// rsvp responds to an invitation.
+// rsvp responds to an invitation, or applies a change to the calendar.
 func (v rsvpHandler) rsvp() error {
 	if err := v.parseForm(); err != nil {
 		return err
@@ -156,7 +182,8 @@ func (v rsvpHandler) rsvp() error {
 	form := v.r.PostForm
 	choice := slices.IndexFunc(rsvpChoices, func(a rsvpChoice) bool { return a.Name == form.Get("do") })
 	at, folder, ok := submission.ParseMessageRef(form.Get("invitation"))
-	if choice < 0 || !ok {
+	apply := form.Get("do") == "apply"
+	if choice < 0 && !apply || !ok {
 		return covey.Errorf(covey.Invalid, "invalid response or invitation")
 	}
 	release, err := v.submission().Lock(v.r.Context(), "answer") // serialize responses, so that the last one wins
@@ -172,28 +199,61 @@ func (v rsvpHandler) rsvp() error {
 	if o.view.Mailbox().ID != at.Mailbox {
 		return covey.Errorf(covey.Conflict, "folder was replaced by another with the same name")
 	}
-	in, err := v.findInvitation(o)
-	if err == nil && (in == nil || in.organizer.IsZero()) {
-		err = covey.Errorf(covey.Invalid, "%w", covey.Boundf("This message has no invitation that you can respond to."))
+	var text string
+	if apply {
+		text, err = v.applyChange(o)
+	} else {
+		text, err = v.respond(o, &rsvpChoices[choice])
 	}
 	if err != nil {
 		return err
 	}
-	v.flash(notice{Text: v.sendRSVP(o, in, &rsvpChoices[choice])})
+	v.flash(notice{Text: text})
 	v.redirect(webui.LocalPath(form.Get("next")))
 	return nil
 }
 
-// sendRSVP sends a response to the organizer and returns the notice for the user.
+// respond answers the invitation in a message and returns the notice for the user.
+func (v rsvpHandler) respond(o *openMessage, a *rsvpChoice) (string, error) {
+	in, err := v.findInvitation(o)
+	if err != nil {
+		return "", err
+	}
+	if in == nil || in.organizer.IsZero() {
+		return "", covey.Errorf(covey.Invalid, "%w", covey.Boundf("This message has no invitation that you can respond to."))
+	}
+	if note := v.outdatedNote(in.filing); note != "" {
+		return v.lang.T("Your response was not sent.") + " " + note, nil
+	}
+	return v.sendRSVP(o, in, a), nil
+}
+
+// sendRSVP sends a response to the organizer, records it and returns the notice for the user. The
+// invitation is marked last, so that a retry completes the steps without sending again.
 func (v rsvpHandler) sendRSVP(o *openMessage, in *invitee, a *rsvpChoice) string {
-	if !o.msg.Flags.Has(a.keyword) { // otherwise this is a repeated request
+	repeated := in.hasAnswered(a, o.msg.Flags)
+	if !repeated {
 		_, err := v.submission().Send(v.r.Context(), v.rsvpMessage(o, in, a))
 		if err != nil && !errors.As(err, new(*submission.ChangedError)) { // a ChangedError means that it was already sent
 			return v.rsvpFailure(err)
 		}
-		v.markInvitation(o, a)
 	}
-	return v.lang.T("Your response was sent.")
+	ctx, cancel := context.WithTimeout(v.s.baseCtx, time.Minute) // continue even if the browser disconnects
+	defer cancel()
+	text := v.lang.T("Your response was sent.")
+	if f := in.filing; f != nil {
+		if err := f.meetings.RecordAnswer(ctx, f.store, f.mail, itip.PartStat(a.status)); err != nil {
+			v.s.log.Warn("cannot record a response in the calendar", "account", v.account.Address.String(), "err", err)
+			text = v.lang.T("Your response was sent, but the calendar could not be updated.")
+			if covey.KindOf(err).Temporary() {
+				return text
+			}
+		}
+	}
+	if !repeated || !o.msg.Flags.Has(a.keyword) {
+		v.markInvitation(ctx, o, a)
+	}
+	return text
 }
 
 // rsvpMessage returns the message for a response. Its draft ID stays the same until the
@@ -209,7 +269,7 @@ func (v rsvpHandler) rsvpMessage(o *openMessage, in *invitee, a *rsvpChoice) *su
 	}}
 	d.Sanitize()
 	d.CalendarReply = func(at time.Time) string {
-		return in.file.Reply(calendar.Reply{UID: in.event.UID, Guest: in.guest, Answer: a.status, At: at})
+		return in.file.Reply(calendar.Reply{UID: in.event.UID, Guest: in.guest, Answer: a.status, At: at, Unlisted: in.unlisted})
 	}
 	return d
 }
@@ -230,9 +290,7 @@ func (v rsvpHandler) rsvpFailure(err error) string {
 
 // markInvitation replaces the response keyword on the invitation. Errors are only logged, because
 // the response has been sent.
-func (v rsvpHandler) markInvitation(o *openMessage, a *rsvpChoice) {
-	ctx, cancel := context.WithTimeout(v.s.baseCtx, time.Minute) // continue even if the browser disconnects
-	defer cancel()
+func (v rsvpHandler) markInvitation(ctx context.Context, o *openMessage, a *rsvpChoice) {
 	change := mailbox.Flags{UIDs: []storage.UIDRange{{First: o.msg.UID, Last: o.msg.UID}}, Op: storage.RemoveFlags}
 	for _, other := range rsvpChoices {
 		if o.msg.Flags.Has(other.keyword) {

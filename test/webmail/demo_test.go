@@ -72,3 +72,29 @@ func visitDemoWebmail(t *testing.T, ctx context.Context, url string) {
 	insert(t, ctx, "Thank you, I will pick them up at five.")
 	shot(t, ctx, "webmail-pane")
 }
+
+// TestDemoInvitation accepts the open invitation, and follows its card to the calendar.
+func TestDemoInvitation(t *testing.T) {
+	ctx := browser(t, oneProcess...)
+	bin, err := process.Build(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	url := process.StartDemo(t, bin).Find(`Webmail: (\S+)`)[0]
+	logInToDemo(t, ctx, url)
+	shown(t, ctx, "Welcome to the Covey demo")
+	open(t, ctx, link(t, ctx, "Invitation: Catalog review"))
+	shown(t, ctx, "Dentist")
+	shot(t, ctx, "demo-conflict")
+	until(t, ctx, `!document.querySelector(".event [value=apply]")`)
+	clickOn(t, ctx, `document.querySelector(".event [value=yes]")`)
+	shown(t, ctx, "Your response: Yes.")
+	do(t, ctx, chromedp.EmulateViewport(390, 800))
+	shot(t, ctx, "demo-conflict-phone")
+	do(t, ctx, chromedp.EmulateViewport(1440, 900))
+	clickOn(t, ctx, `document.querySelector(".event a[href^='/calendar']")`)
+	until(t, ctx, `location.pathname==="/calendar"&&document.body.innerText.includes("Catalog review")`)
+	open(t, ctx, url+"calendar?view=week")
+	shown(t, ctx, "Poster print run")
+	shot(t, ctx, "demo-week")
+}

@@ -16,6 +16,8 @@ type Reply struct {
 	Guest  string    // the invited address, exactly as in Event.Guests
 	Answer string    // ACCEPTED, DECLINED or TENTATIVE
 	At     time.Time // when the guest responded
+
+	Unlisted bool // the guest was invited through a list, and need not be in Event.Guests
 }
 
 // The properties and parameters that a reply copies from the invitation, in this order.
@@ -36,7 +38,7 @@ func (f *File) Reply(r Reply) string {
 	for i := range f.Events {
 		e, src := &f.Events[i], f.sources[i]
 		at := slices.IndexFunc(e.Guests, func(p Person) bool { return p.Address == r.Guest })
-		if !e.Answerable() || e.UID != r.UID || at < 0 {
+		if !e.Answerable() || e.UID != r.UID || at < 0 && !r.Unlisted {
 			continue
 		}
 		events.line("BEGIN:VEVENT")
@@ -47,8 +49,11 @@ func (f *File) Reply(r Reply) string {
 				zones = append(zones, ical.Text(p.Params["TZID"]))
 			}
 		}
-		guest := src.guests[at]
-		guest.Params = maps.Clone(guest.Params)
+		guest := ical.Property{Name: "ATTENDEE", Params: map[string]string{}, Value: "mailto:" + ical.Printable(r.Guest)}
+		if at >= 0 {
+			guest.Value = src.guests[at].Value
+			maps.Copy(guest.Params, src.guests[at].Params)
+		}
 		guest.Params["PARTSTAT"] = r.Answer
 		events.property(guest)
 		events.line("END:VEVENT")

@@ -66,6 +66,8 @@ type busyTimes struct {
 	period ical.Range
 	zone   ical.TimeZone // of the current calendar
 	found  []ical.Busy
+
+	observe func(collection.Object, []ical.Busy) // optional; gets the periods of each object
 }
 
 func (b *busyTimes) addCalendar(ctx context.Context, c *Calendar) error {
@@ -99,6 +101,9 @@ func (b *busyTimes) add(o collection.Object, role meeting.Role) error {
 		}
 	}
 	periods, err := ical.NewTimeline(cal, b.zone).Busy(b.period)
+	if b.observe != nil {
+		b.observe(o, periods)
+	}
 	b.found = append(b.found, periods...)
 	if len(b.found) > MaxBusyPeriods {
 		b.found = ical.MergeBusy(b.found)

@@ -27,6 +27,7 @@ type State struct {
 	Invited bool          // the message names the owner, or a local list with the owner
 	ReplyTo covey.Address // where the organizer gets mail today; zero if the account is gone
 	Pending bool          // it would change the copy, and waits for Confirm
+	Deleted bool          // the owner has deleted the copy since the message arrived, which declines it
 	Foreign bool          // it has no organizer, or the UID belongs to another's event; all else is zero
 }
 
@@ -38,6 +39,7 @@ func (s *Service) Inspect(ctx context.Context, store *collection.Store, m Mail) 
 			return err
 		}
 		state = State{Filed: a.old != nil, Key: a.key, Name: a.name, Invited: a.invited}
+		state.Deleted = !state.Filed && !a.deleted.IsZero() && a.deleted.Unix() >= m.Received.Unix()
 		state.Pending = state.Filed && applied.Calendar != nil
 		cal := cmp.Or(applied.Calendar, a.old, a.message)
 		if state.Standing, err = itip.StandingOf(cal, a.message, a.me()); err != nil {

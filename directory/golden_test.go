@@ -46,6 +46,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-invite.golden":    invitationSamples(),
 		"commands-route.golden":     routeSamples(),
 		"commands-language.golden":  languageSamples(),
+		"commands-calendar.golden":  calendarSamples(),
 		"commands-control.golden":   {SetAuthenticator{Account: 1, Authenticator: Authenticator{accountControl, "n", []byte("v")}}},
 	} {
 		var got strings.Builder

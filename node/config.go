@@ -193,7 +193,8 @@ type LimitsConfig struct {
 // WebmailConfig is the [webmail] table.
 type WebmailConfig struct {
 	// Do not suggest the other accounts in a user's domain as recipients. Set this if the users of a
-	// domain should not see each other's names and addresses.
+	// domain should not see each other's names and addresses. It also overrides every domain's colleagues
+	// setting, and leaves the sharing of calendars to admins.
 	HideColleagues bool `toml:"hide_colleagues"`
 }
 

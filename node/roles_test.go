@@ -290,7 +290,7 @@ func (f *tenants) cases() map[string][]roleCase {
 	otherPages := []admin.Page{{Prefix: rival}, {Prefix: "@" + rival}, {Prefix: "ann"}, {After: "z@example.org"}, {Prefix: "@unknown.example"}}
 	trace, queue := requests[admin.TraceRequest, admin.TraceAnswer]{n}, requests[admin.OutgoingRequest, admin.OutgoingPage]{n}
 	aliceShard := call(f.t, n, ops.UserShow, name(aliceAddr)).Shard
-	return map[string][]roleCase{
+	all := map[string][]roleCase{
 		admin.DomainList:      requests[admin.Empty, []admin.Domain]{n}.allow("example.org", admin.Empty{}),
 		admin.DomainDNS:       named[admin.DNSAnswer](f, func(s string) admin.DNSRequest { return admin.DNSRequest{Domain: s} }, "example.org", domains),
 		admin.DomainLanguage:  named[admin.Done](f, inGerman, "example.org", domains),
@@ -301,9 +301,6 @@ func (f *tenants) cases() map[string][]roleCase {
 		admin.KeyRotate:       named[admin.Key](f, name, "example.org", domains),
 
 		admin.DomainColleagues: named[admin.Done](f, asColleagues, "example.org", domains),
-		admin.CalendarGrant:    calendarCases[admin.CalendarShare](f, foreign, admins),
-		admin.CalendarRevoke:   calendarCases[admin.Done](f, foreign, admins),
-		admin.CalendarShares:   named[[]admin.CalendarShare](f, name, bobAddr, foreign),
 
 		admin.UserAdd: named[admin.User](f, account, "new@example.org", foreign, admins, shadows),
 		admin.UserSet: append(named[admin.User](f, account, bobAddr, foreign, admins), named[admin.User](f, func(s string) admin.UserRequest {
@@ -315,18 +312,11 @@ func (f *tenants) cases() map[string][]roleCase {
 			named[admin.ImportResult](f, bare, "bare@example.org", foreign, admins)...),
 		admin.UserSessions: named[admin.Sessions](f, func(s string) admin.SessionsRequest { return admin.SessionsRequest{Address: s} }, aliceAddr, foreign),
 		admin.UserLogout:   named[admin.Done](f, name, aliceAddr, foreign, admins),
-		admin.UserShare: append(
-			requests[admin.Share, admin.Share]{n}.deny(each(func(s string) admin.Share { return admin.Share{Address: s, Delegate: aliceAddr} }, foreign, admins)...),
-			named[admin.Share](f, func(s string) admin.Share { return admin.Share{Address: bobAddr, Delegate: s} }, boss, foreign)...),
-		admin.UserShares: append(requests[admin.Name, []admin.Share]{n}.allow(boss, name("")), named[[]admin.Share](f, name, bobAddr, foreign)...),
-		admin.UserUnshare: append(
-			requests[admin.UnshareRequest, admin.Done]{n}.deny(each(func(s string) admin.UnshareRequest { return admin.UnshareRequest{Address: s, Delegate: bobAddr} }, foreign, admins)...),
-			named[admin.Done](f, func(s string) admin.UnshareRequest { return admin.UnshareRequest{Address: bobAddr, Delegate: s} }, boss, foreign)...),
-		admin.UserUnlink:  named[admin.Done](f, link, bobAddr, foreign, admins),
-		admin.FindAccount: named[admin.Found](f, name, f.id(removedUser), foreign, byID),
-		admin.UserPurge:   named[admin.Removed](f, name, "imported@example.org", foreign, byID, admins, adminIDs),
-		admin.UserRemove:  named[admin.Removed](f, name, "new@example.org", foreign, byID, admins, adminIDs[:1]),
-		admin.UserRemoved: requests[admin.RemovedPage, []admin.Account]{n}.allow(removedUser, admin.RemovedPage{}, admin.RemovedPage{Prefix: "gone"}),
+		admin.UserUnlink:   named[admin.Done](f, link, bobAddr, foreign, admins),
+		admin.FindAccount:  named[admin.Found](f, name, f.id(removedUser), foreign, byID),
+		admin.UserPurge:    named[admin.Removed](f, name, "imported@example.org", foreign, byID, admins, adminIDs),
+		admin.UserRemove:   named[admin.Removed](f, name, "new@example.org", foreign, byID, admins, adminIDs[:1]),
+		admin.UserRemoved:  requests[admin.RemovedPage, []admin.Account]{n}.allow(removedUser, admin.RemovedPage{}, admin.RemovedPage{Prefix: "gone"}),
 		admin.UserRevive: append(revive.deny(
 			admin.ReviveRequest{ID: f.ids[rivalRemoved], Address: "mine@example.org"}, admin.ReviveRequest{ID: f.ids[formerBoss]},
 			admin.ReviveRequest{ID: f.ids[removedUser], Address: "new@" + rival}, admin.ReviveRequest{ID: f.ids[removedUser], Address: shadows[0]},
@@ -376,6 +366,25 @@ func (f *tenants) cases() map[string][]roleCase {
 		admin.Trace: append(trace.allow("carol@example.net", admin.TraceRequest{}, admin.TraceRequest{Name: aliceAddr}, admin.TraceRequest{Domains: []string{rival}}),
 			trace.allow(`"entries":[]`, admin.TraceRequest{Name: "rival-friend@example.net"}, admin.TraceRequest{Name: "rival-home@example.net"})...),
 		admin.AuditList: requests[admin.AuditRequest, admin.AuditPage]{n}.allow(admin.AliasAdd, admin.AuditRequest{}),
+	}
+	maps.Copy(all, f.shareCases(foreign, admins))
+	return all
+}
+
+func (f *tenants) shareCases(foreign, admins []string) map[string][]roleCase {
+	n := f.n
+	name := func(s string) admin.Name { return admin.Name{Name: s} }
+	return map[string][]roleCase{
+		admin.UserShare: append(
+			requests[admin.Share, admin.Share]{n}.deny(each(func(s string) admin.Share { return admin.Share{Address: s, Delegate: aliceAddr} }, foreign, admins)...),
+			named[admin.Share](f, func(s string) admin.Share { return admin.Share{Address: bobAddr, Delegate: s} }, boss, foreign)...),
+		admin.UserShares: append(requests[admin.Name, []admin.Share]{n}.allow(boss, name("")), named[[]admin.Share](f, name, bobAddr, foreign)...),
+		admin.UserUnshare: append(
+			requests[admin.UnshareRequest, admin.Done]{n}.deny(each(func(s string) admin.UnshareRequest { return admin.UnshareRequest{Address: s, Delegate: bobAddr} }, foreign, admins)...),
+			named[admin.Done](f, func(s string) admin.UnshareRequest { return admin.UnshareRequest{Address: bobAddr, Delegate: s} }, boss, foreign)...),
+		admin.CalendarGrant:  calendarCases[admin.CalendarShare](f, foreign, admins),
+		admin.CalendarRevoke: calendarCases[admin.Done](f, foreign, admins),
+		admin.CalendarShares: named[[]admin.CalendarShare](f, name, bobAddr, foreign),
 	}
 }
 

@@ -164,6 +164,9 @@ func (v calendarSharesHandler) grant(form calendarShareForm) (problem string, _ 
 		share.Calendar = key.Name
 	}
 	err = v.s.cfg.CalendarSharing.ShareCalendar(ctx, v.account, v.client.Remote, share)
+	if errors.As(err, new(covey.Bound)) {
+		return v.lang.T("Not saved: {reason}", v.lang.Error(err, "")), nil
+	}
 	if errors.Is(err, covey.Limit) {
 		return v.lang.T("The limit on shared calendars has been reached."), nil
 	}

@@ -68,7 +68,7 @@ func TestInitThenDoctor(t *testing.T) {
 	if b, _ := os.ReadFile(file); string(b) != old || exists(data) {
 		t.Fatalf("a failed command changed something:\n%s", b)
 	}
-	r := decoded[initResult](t, "long secret\n", append(args, "--force")...)
+	r := decoded[initResult](t, "long secret\n", append(args, "--force", "--colleagues")...)
 	if b, _ := os.ReadFile(r.OldConfig); string(b) != old || r.ACME {
 		t.Errorf("%+v, old file:\n%s", r, b)
 	}
@@ -79,6 +79,9 @@ func TestInitThenDoctor(t *testing.T) {
 		t.Fatalf("%v, %+v", err, cfg.TLS)
 	}
 	startNode(t, cfg)
+	if got := ok(t, "", "domain", "list", "--data", data); !strings.Contains(strings.ToLower(got), "colleagues") {
+		t.Errorf("--colleagues had no effect:\n%s", got)
+	}
 	wantFindings(t, ok(t, "", "alias", "list", "--config", file), "postmaster@example.org", "alice@example.org")
 	wantFindings(t, diagnose(t, "--config", file), "ok node", "problem dns DKIM record", "problem ptr", "problem ports the node is not listening", "problem backup no backups", " disk ")
 	for _, record := range r.Records {

@@ -103,7 +103,7 @@ func TestPasswordAtATerminal(t *testing.T) {
 		args := strings.Fields(c.args)
 		answers := [][2]string{{"assword for ", c.password}, {"Repeat password: ", c.password}}
 		if args[0] == "init" {
-			answers = append([][2]string{{"Blocklists to use", "none"}, {"Let cron", "no"}}, answers...)
+			answers = append([][2]string{{"Blocklists to use", "none"}, {"Let cron", "no"}, {"colleagues?", "yes"}}, answers...)
 		}
 		if r := atTerminal(t, answers, args...); r.code != 1 || !strings.Contains(r.err, c.reason) {
 			t.Errorf("%s, typed: got %+v, want an error with %q", c.args, r, c.reason)

@@ -16,7 +16,7 @@ type userSecureCmd struct {
 	Address string `arg:"" help:"Account address."`
 	DryRun  bool   `help:"Only show the recent logins and the settings. Change nothing."`
 
-	RemoveShares       bool `help:"Also remove other accounts' access to the mailbox."`
+	RemoveShares       bool `help:"Also remove other accounts' access to the mailbox and its calendars."`
 	RemoveTokens       bool `help:"Also revoke the API tokens that the account created in the console."`
 	RemoveSecondFactor bool `help:"Also turn off two-factor authentication, which the thief may have set up."`
 

@@ -46,7 +46,7 @@ func (s *Server) reviewAccount(ctx context.Context, in *addressPath) (*response[
 }
 
 type secureOptions struct {
-	RemoveShares    bool `json:"remove_shares,omitempty" doc:"Also remove other accounts' access to the mailbox."`
+	RemoveShares    bool `json:"remove_shares,omitempty" doc:"Also remove other accounts' access to the mailbox and its calendars."`
 	RemoveTokens    bool `json:"remove_tokens,omitempty" doc:"Also revoke the API tokens that the account created. For operators only."`
 	RemoveTwoFactor bool `json:"remove_two_factor,omitempty" doc:"Also turn off two-factor authentication."`
 }

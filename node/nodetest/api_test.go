@@ -393,3 +393,21 @@ func TestAPIDomainLanguage(t *testing.T) {
 	op.want(422, "PATCH /domains/other.example", `{"language":"tlh","require_two_factor":true}`)
 	op.want(200, "GET /domains/other.example", "", `"language":"pl"`, `"require_two_factor":false`)
 }
+
+func TestAPICalendarAccess(t *testing.T) {
+	takesLong(t)
+	_, op := startAPI(t, 1)
+	op.want(201, "POST /domains", `{"name":"other.example","colleagues":true}`)
+	op.want(200, "GET /domains/other.example", "", `"colleagues":true`)
+	op.want(200, "PATCH /domains/other.example", `{"colleagues":false}`, `"colleagues":false`)
+	op.want(201, "POST /accounts", `{"address":"ann@other.example","password":"a green tandem"}`)
+	const share = "/accounts/u1@example.org/calendar-shares/ann@other.example"
+	op.want(404, "PUT "+share+"?calendar=missing", `{}`)
+	op.want(200, "PUT "+share+"?calendar=default", `{"read_only":true}`)
+	op.want(200, "GET /accounts/ann@other.example/calendar-shares", "", `"calendar":"default"`, `"read_only":true`)
+
+	own := newAPIClient(t, op.n, admin.DomainAdmin, "other.example")
+	own.want(403, "PUT /accounts/ann@other.example/password", `{"password":"a yellow tandem"}`) // it would open the calendar
+	op.want(204, "DELETE "+share, "")
+	own.want(204, "PUT /accounts/ann@other.example/password", `{"password":"a yellow tandem"}`)
+}

@@ -188,7 +188,7 @@ func (c *cluster) populate(ctx context.Context) error {
 // being tested.
 func (c *cluster) importUsers(ctx context.Context, h *host) error {
 	var lines strings.Builder
-	for _, u := range c.load.users {
+	for _, u := range slices.Concat(c.load.users, meetingUsers()) {
 		const salt = "salt"
 		sum := sha1.Sum([]byte(u + salt))
 		fmt.Fprintf(&lines, "%s {SSHA}%s\n", address(u), base64.StdEncoding.EncodeToString(append(sum[:], salt...)))

@@ -23,6 +23,7 @@ const (
 type fleet struct {
 	collections map[*devices.Collection]string // with their users
 	http        *http.Client
+	meetings    meetings
 }
 
 func listenHTTPS(h *host) string { return "COVEY_LISTEN_HTTPS=" + h.ip + ":443" }
@@ -43,6 +44,7 @@ func (f *fleet) start(ctx context.Context, c *cluster) {
 		MaxIdleConnsPerHost: 2 * deviceUsers * devices.PerCollection,
 	}}
 	report := func(kind devices.Violation, text string) { c.ledger.report(string(kind), "%s", text) }
+	f.meetings.start(ctx, c, report)
 	for _, user := range c.load.users[:min(deviceUsers, len(c.load.users))] {
 		var found []*devices.Collection
 		c.recovers("the collections of "+user, func() (err error) {
@@ -74,6 +76,7 @@ func runDevice(ctx context.Context, l *load, r *rand.Rand, step func(*host) erro
 }
 
 func (f *fleet) verify(c *cluster) {
+	f.meetings.verify(c)
 	for collection, user := range f.collections {
 		c.recovers("the devices of "+user+" to be in sync", func() error {
 			return collection.Verify(context.Background(), f.client(c.random(), user))
@@ -90,6 +93,7 @@ func (f *fleet) checkpoint() {
 }
 
 func (f *fleet) rollBack() {
+	f.meetings.rollBack()
 	owed := 0
 	for collection := range f.collections {
 		owed += collection.RollBack()

@@ -47,7 +47,8 @@ func moveAccounts(during func(*cluster) error) func(*cluster) error {
 // moveOne moves a random account to a random shard. It repeats the command on other nodes until it
 // succeeds, as an operator would.
 func (c *cluster) moveOne(r *rand.Rand) {
-	user, shard := c.load.users[r.IntN(len(c.load.users))], 1+r.IntN(c.shards+c.addedShards)
+	users := slices.Concat(c.load.users, meetingUsers())
+	user, shard := users[r.IntN(len(users))], 1+r.IntN(c.shards+c.addedShards)
 	err := c.await(context.Background(), memberTimeout, fmt.Sprintf("the move of %s to shard %d", user, shard), func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), recoverTimeout)
 		defer cancel()
@@ -164,7 +165,9 @@ func (c *cluster) findUsers() error {
 	l.shards = make(map[string]int)
 	for _, u := range list {
 		name, _, _ := strings.Cut(u.Address, "@")
-		l.shards[name] = int(u.Shard)
+		if slices.Contains(c.load.users, name) { // a shard that has only others gets no mail to acknowledge
+			l.shards[name] = int(u.Shard)
+		}
 	}
 	for i, p := range l.replies { // so that a shard's gap is that of its present users
 		l.replies[i].shard = l.shards[p.user]

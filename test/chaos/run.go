@@ -141,6 +141,7 @@ func (c *cluster) round(ctx context.Context, f fault, from map[string]history.Ac
 	l.replies, l.totals.running = nil, f.name
 	l.mu.Unlock()
 	c.mayConflict = f.conflict
+	c.fleet.meetings.suspended = f.conflict
 	alarms := c.loggedAlarms()
 	c.load.moving.Store(false)
 	c.load.resume()

@@ -26,6 +26,7 @@ type totals struct {
 	Changes      int            // acknowledged flag changes, moves and deletions
 	DAVWrites    int64          // acknowledged changes of events and contacts
 	DAVConflicts int64          // those that were rejected because another device was faster
+	Invitations  int            // acknowledged, and found in the guest's mailbox and calendar
 	Histories    int            // histories checked for linearizability
 	Undecided    int            // linearizability checks that timed out
 	Compressed   int            // the largest number of compressed segments after any round, on all nodes together
@@ -131,6 +132,7 @@ func (s *totals) table(w io.Writer) {
 	fmt.Fprintf(w, "| %d (%d) | %d |\n", s.Histories, s.Undecided, s.Violations[stale])
 	fmt.Fprintf(w, "outbound mail: %d sent, %d arrived by the last round, %d duplicates\n", s.Sent, s.Arrived, s.Again)
 	fmt.Fprintf(w, "events and contacts: %d changes acknowledged, %d conflicts\n", s.DAVWrites, s.DAVConflicts)
+	fmt.Fprintf(w, "invitations: %d arrived\n", s.Invitations)
 	fmt.Fprintf(w, "compressed segments: up to %d\n", s.Compressed)
 	for _, kind := range []string{bounced, divergent, crashed, unrecovered, brokenSession} {
 		if n := s.Violations[kind]; n > 0 {

@@ -1,6 +1,6 @@
 // Package devices is the CalDAV and CardDAV load of the fault tests. Several devices create, edit and
 // delete the same few objects with conditional requests, and follow sync tokens. Each response is
-// checked against what any device had been told before the request.
+// checked against what any device had been told before the request. Other devices invite colleagues.
 package devices
 
 import (
@@ -25,6 +25,7 @@ type Violation string
 // Violations.
 const (
 	Lost        Violation = "lost"
+	Duplicated  Violation = "duplicated"
 	Resurrected Violation = "resurrected"
 	Corrupted   Violation = "corrupted"
 	Untruthful  Violation = "untruthful"
@@ -88,17 +89,22 @@ func (c *Collection) Step(ctx context.Context, client davclient.Client, device i
 
 // checkError reports an error that a device would not take for an outage.
 func (c *Collection) checkError(err error) error {
-	switch davclient.Status(err) {
-	case http.StatusPreconditionFailed:
+	if davclient.Status(err) == http.StatusPreconditionFailed {
 		c.Conflicts.Add(1)
 		return nil
-	case 0, http.StatusRequestTimeout, http.StatusServiceUnavailable, http.StatusInsufficientStorage:
-		if !errors.Is(err, davclient.ErrResponse) {
-			return err
-		}
 	}
-	c.violate(Untruthful, "%v", err)
+	if err != nil && !isOutage(err) {
+		c.violate(Untruthful, "%v", err)
+	}
 	return err
+}
+
+func isOutage(err error) bool {
+	switch davclient.Status(err) {
+	case 0, http.StatusRequestTimeout, http.StatusServiceUnavailable, http.StatusInsufficientStorage:
+		return !errors.Is(err, davclient.ErrResponse)
+	}
+	return false
 }
 
 func (c *Collection) list(ctx context.Context, client davclient.Client) (davclient.Listing, error) {

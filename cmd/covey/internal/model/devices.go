@@ -17,6 +17,7 @@ type device struct {
 	p        *person
 	paths    map[string]string            // by collection
 	listings map[string]davclient.Listing // of the collections that exist
+	meetings map[string]meetingCopy       // by UID
 }
 
 // A follower only follows the sync tokens of one collection.
@@ -56,6 +57,8 @@ func openDevice(w *world, name string) *device {
 	if len(existing) != len(d.listings) {
 		w.failf(rightPerson, "%s has collections that they did not create: %v", p.name, existing)
 	}
+	d.readMeetings()
+	d.compareMeetings()
 	return d
 }
 
@@ -84,7 +87,7 @@ func (d *device) collections(home string) (paths []string) {
 func (d *device) compare(collection string) {
 	list, names := d.listings[collection], d.p.objects.names(collection)
 	for name := range list {
-		if !slices.Contains(names, name) {
+		if !slices.Contains(names, name) && !isMeetingCopy(slot{collection, name}) {
 			d.w.failf(rightPerson, "%s has %s in %s, but never stored it there", d.p.name, name, collection)
 		}
 	}
@@ -113,14 +116,13 @@ func (d *device) create(collection string) {
 	}
 }
 
-// newContent returns a version that no other step writes. Events have a remote attendee, so the checks of
-// mail notice if a recovery sends an invitation.
+// newContent returns a version that no other step writes.
 func (d *device) newContent(s slot) string {
 	title := fmt.Sprintf("%s in step %d", d.p.name, d.w.turn)
 	if s.collection == addressBook {
 		return davclient.Card(s.name, title)
 	}
-	return davclient.Event(s.name, title, "ORGANIZER:mailto:"+d.p.address, "ATTENDEE:mailto:"+remoteAccepts)
+	return davclient.Event(s.name, title)
 }
 
 // putObject is "put PERSON COLLECTION OBJECT". It creates or edits the object.

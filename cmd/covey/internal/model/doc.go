@@ -11,7 +11,8 @@
 //  5. every list pages to its end, with each row once;
 //  6. a full mailbox or a hold delays only its own mail, loses none, and its user is told;
 //  7. each event and contact has its last acknowledged content, stays with its person and is never mail;
-//  8. a device that follows sync tokens ends with the same objects as a listing.
+//  8. a device that follows sync tokens ends with the same objects as a listing;
+//  9. each change of a meeting reaches its participants once, and only they can make one.
 //
 // The model holds a lower and an upper bound for the copies of each message in each mailbox. The
 // bounds are equal where Covey's documentation leaves one outcome. They differ where it leaves

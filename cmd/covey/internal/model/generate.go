@@ -28,7 +28,7 @@ func newGenerator(seed uint64) *generator { return &generator{Rand: rand.New(ran
 func (g *generator) run(w *world) {
 	g.w = w
 	// A cluster of three costs several times as much as one node, so few seeds have one.
-	favored := pick(g, []theme{references, references, references, queues, queues, recovery, recovery, recovery, recovery | devices, recovery | devices, access, outages})
+	favored := pick(g, []theme{references, references, references, queues, queues, recovery, recovery, recovery, recovery | devices, recovery | devices, meetings, meetings | recovery, access, outages})
 	if favored == outages {
 		w.perform(step{"cluster", []string{"3", pick(g, []string{"1", "1", "3"})}})
 	}
@@ -41,6 +41,9 @@ func (g *generator) run(w *world) {
 			members = append(members, p.address)
 		}
 		w.perform(step{"alias", []string{"all@a.test", strings.Join(members, ",")}})
+	}
+	if favored&meetings != 0 {
+		g.draw("meet")
 	}
 	var deck []string
 	for _, op := range operations() {

@@ -33,6 +33,7 @@ func (it item) String() string {
 
 var (
 	messageMark  = regexp.MustCompile(`\[(m[\d.]+)\]`)
+	meetingMark  = regexp.MustCompile(`(Canceled|Accepted|Tentative|Declined): \[m`)
 	vacationMark = regexp.MustCompile(`(p\d+) is away`)
 )
 
@@ -43,12 +44,15 @@ func identify(text string) item {
 	if m := messageMark.FindStringSubmatch(text); m != nil {
 		it.message = m[1]
 	}
+	if m := meetingMark.FindStringSubmatch(text); m != nil {
+		it.message += "-" + strings.ToLower(m[1])
+	}
 	header, _, _ := strings.Cut(text, "\r\n\r\n")
 	if m := vacationMark.FindStringSubmatch(text); m != nil {
 		it.kind, it.author = reply, m[1]
 	} else if strings.Contains(text, farewellMark) {
 		it.kind = farewell
-	} else if strings.Contains(header, "multipart/report") {
+	} else if strings.Contains(header, "multipart/report") || strings.Contains(header, "Subject: Not sent: ") {
 		it.kind = report
 	} else if strings.Contains(header, "Subject: Quota warning") {
 		it.kind = quotaWarning

@@ -87,6 +87,7 @@ func (w *world) startCluster(nodes, replicas int) {
 		call(w, ops.DomainAdd, admin.Name{Name: domain})
 		call(w, ops.KeyImport, admin.KeyRequest{Domain: domain, Selector: "model", PEM: string(key)})
 	}
+	call(w, ops.DomainColleagues, admin.ColleaguesRequest{Domain: colleaguesDomain, Colleagues: true})
 	w.syncDirectory()
 }
 

@@ -25,6 +25,7 @@ const (
 	access                       // logins, shares and roles
 	outages                      // nodes that are down
 	devices                      // events and contacts
+	meetings                     // invitations while accounts change
 )
 
 // A pace says when an operation can run.
@@ -38,7 +39,7 @@ const (
 
 // operations returns the table of all operations.
 func operations() []operation {
-	const accounts = references | queues | access | outages
+	const accounts = references | queues | access | outages | meetings
 	type params = []param
 	return []operation{
 		{"cluster", 0, 0, slow, params{nil, nil}, (*world).chooseCluster},
@@ -48,7 +49,7 @@ func operations() []operation {
 		{"move", 3, recovery, needsShards, params{aPerson}, (*world).moveAccount},
 
 		{"add", 5, accounts, quick, params{aNewPerson, aFreeAddress}, (*world).addAccount},
-		{"rename", 3, references | queues, quick, params{aPerson, aNewAddress}, (*world).renameAccount},
+		{"rename", 3, references | queues | meetings, quick, params{aPerson, aNewAddress}, (*world).renameAccount},
 		{"disable", 2, access, quick, params{aPerson}, (*world).disableAccount},
 		{"enable", 2, access, needsShards, params{aPerson}, (*world).enableAccount},
 		{"remove", 4, accounts | recovery, quick, params{aPerson, oneOf("keep-aliases", "keep-aliases", "with-aliases")}, (*world).removeAccount},
@@ -98,6 +99,13 @@ func operations() []operation {
 		{"move-event", 3, devices, needsShards, params{aPerson, oneOf(homeCalendar, workCalendar), anOwnObject}, moveEvent},
 		{"delete-calendar", 1, devices, needsShards, params{aPerson}, deleteCalendar},
 		{"sync", 2, devices, slow, params{aPerson}, syncDevice},
+
+		{"meet", 2, meetings, needsShards, params{aPerson, aNewMessage, someGuests}, meet},
+		{"answer", 5, meetings, needsShards, params{aMeeting, aPerson, oneOf("accepted", "tentative", "declined")}, answerMeeting},
+		{"reschedule", 4, meetings, needsShards, params{aMeeting, aNewMessage}, reschedule},
+		{"cancel", 1, meetings, needsShards, params{aMeeting}, cancelMeeting},
+		{"meddle", 3, meetings, needsShards, params{aMeeting, aPerson, aNewMessage}, meddle},
+		{"import-meeting", 1, 0, needsShards, params{aPerson, aNewMessage, someGuests}, importMeeting},
 
 		{"fill", 2, queues, needsShards, params{aPerson, aNewMessage}, fill},
 		{"unfill", 0, 0, needsShards, nil, unfill},

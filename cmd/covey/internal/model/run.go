@@ -32,6 +32,8 @@ const (
 	limitsApply check = "quotas and holds affect only their account, and its user is told"
 	objectsKept check = "each event and contact has its last acknowledged content"
 	syncAgrees  check = "sync tokens lead to the same objects as a listing"
+
+	meetingsAgree check = "calendars follow the organizer and the guests, and nobody else"
 )
 
 // An outcome is the result of running a sequence.

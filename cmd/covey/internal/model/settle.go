@@ -48,6 +48,9 @@ type settling struct {
 // busy describes a queued message that is still on its way, or returns "".
 func (s *settling) busy() string {
 	w := s.w
+	if pending := pendingAnnouncement(w); pending != "" {
+		return pending
+	}
 	local := call(w, ops.QueueList, admin.QueueRequest{})
 	if len(local.Silent)+len(local.Deliveries) > 0 {
 		return fmt.Sprintf("%+v", local)

@@ -43,6 +43,8 @@ type world struct {
 	shares        map[[2]*person]bool
 	failedLogins  int
 	usesDAV       bool // until then, the checks skip events and contacts
+	usesMeetings  bool
+	meetings      map[string]*meeting
 
 	messages    map[string]*message
 	remoteMail  map[string]mailbox
@@ -63,6 +65,7 @@ func newWorld(r Runner, attempt int) *world {
 		Runner: r, hold: time.Duration(attempt*attempt+1) * time.Second,
 		clients: make(map[*nodetest.Node]*admin.Client), aliases: make(map[string]*alias), shares: make(map[[2]*person]bool),
 		staffLists: make(map[string]*staffList),
+		meetings:   make(map[string]*meeting),
 		messages:   make(map[string]*message), remoteMail: make(map[string]mailbox), stranded: make(map[stranding]bool),
 		backups: make(map[string]backup), imports: make(map[string]int),
 	}

@@ -147,14 +147,13 @@ func (s *Service) Destination(ctx context.Context, a *Announcement, address cove
 		}
 		return address, nil
 	}
+	// The address may have become a list, whose other members were never invited.
 	accounts, err := s.accountsAt(ctx, address)
 	if err != nil {
 		return address, err
 	}
-	for _, current := range accounts {
-		if bindingOf(current) == bound {
-			return address, nil
-		}
+	if len(accounts) == 1 && bindingOf(accounts[0]) == bound {
+		return address, nil
 	}
 	renamed, err := s.cfg.Directory.ByID(ctx, bound.account)
 	if errors.Is(err, covey.NotFound) || err == nil && bindingOf(renamed) != bound {

@@ -68,6 +68,11 @@ func (a announcement) deliver(to ...participant) {
 	for _, p := range to {
 		r.seen = nil
 		r.account(p.person)
+		if former := a.w.aliases[p.written]; former != nil && p.state == active { // its remote targets are like forwarding
+			for _, out := range a.w.route(former.address).outbound {
+				a.w.flow(a.mail).send(original, out, possible)
+			}
+		}
 	}
 	if len(r.passed) > 0 {
 		a.w.accept(a.mail, r)

@@ -19,6 +19,7 @@ const (
 	utcLayout = "20060102T150405Z"
 
 	weekly  = "RRULE:FREQ=WEEKLY"
+	twice   = weekly + ";COUNT=2" // on a Sunday, some browsers already show the next week
 	byAlice = "ORGANIZER;CN=Alice Moreau:mailto:" + alice + "\nATTENDEE;CN=Alice Moreau;PARTSTAT=ACCEPTED:mailto:" + alice
 	byBob   = "ORGANIZER;CN=Bob Tanaka:mailto:" + bob + "\nATTENDEE;CN=Bob Tanaka;PARTSTAT=ACCEPTED:mailto:" + bob
 )
@@ -81,25 +82,25 @@ func sampleCalendars(now time.Time) []sampleCalendar {
 			guest("Bob Tanaka", bob, "ACCEPTED"), guest("Rui Costa", "rui@example.com", "TENTATIVE"),
 			guest("Mia Berg", "mia@example.net", "DECLINED"), guest("Sam Okafor", "sam@example.com", "NEEDS-ACTION"),
 		},
-		{"Paper supplier visit", w.hours(2, 1100, 1230), byBob, guest("Alice Moreau", alice, "TENTATIVE")},
+		{"Paper supplier visit", w.hours(2, 1100, 1230), twice, byBob, guest("Alice Moreau", alice, "TENTATIVE")},
 		{"Budget check", w.hours(3, 1500, 1600), byAlice, guest("Bob Tanaka", bob, "DECLINED")},
 		{"Catalog review", reviewHours(now), "LOCATION:Meeting room 2", byBob, guest("Alice Moreau", alice, "NEEDS-ACTION")},
 	}
 	return []sampleCalendar{
 		{alice, collection.DefaultName, "Work", "#2F6FDE", append([]event{
-			{"Catalog layout", w.hours(2, 1000, 1200)},
+			{"Catalog layout", w.hours(2, 1000, 1200), twice},
 			{"Call the landlord", w.hours(1, 1500, 1600)},
 		}, meetings...)},
 		{alice, "personal", "Personal", "#2E9E5B", []event{
 			{"Swimming", w.hours(0, 1700, 1800), weekly},
-			{"Lunch with Nora", w.hours(3, 1200, 1315)},
+			{"Lunch with Nora", w.hours(3, 1200, 1315), twice},
 			{"Dentist", w.hours(reviewDay(now), 1430, 1530), "CLASS:PRIVATE"},
 			{"Farmers market", w.hours(5, 1000, 1130), weekly},
 			{"Birthday of Paul", w.days(3, 3), "RRULE:FREQ=YEARLY"},
 		}},
 		{alice, "production", "Production", "#D9822B", []event{
-			{"Poster print run", w.days(1, 3)},
-			{"Press check", w.hours(3, 1000, 1130), "LOCATION:Print shop"},
+			{"Poster print run", w.days(1, 3), twice},
+			{"Press check", w.hours(3, 1000, 1130), twice, "LOCATION:Print shop"},
 		}},
 		{bob, collection.DefaultName, "Work", "#2F6FDE", append([]event{
 			{"Deliveries", w.hours(3, 1300, 1700), weekly},

@@ -82,10 +82,7 @@ func (v calendarHandler) newPage() (*calendarPage, error) {
 		if accepted := c.Properties.Components; len(accepted) > 0 && !slices.Contains(accepted, "VEVENT") {
 			continue // a task list
 		}
-		title := collectionsHandler(v).titleOf(c.Key, c.Properties.Title)
-		if c.Shared {
-			title = strings.TrimSuffix(c.Owner.Address.String()+" · "+title, " · ")
-		}
+		title := eventHandler(v).calendarName(c)
 		p.Calendars = append(p.Calendars, &shownCalendar{
 			Calendar: c, Title: title, Class: p.Style.color(c.Properties.Color), Hidden: strings.Contains(hidden, v.hiddenToken(c.ID)),
 		})

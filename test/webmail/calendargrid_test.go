@@ -193,7 +193,7 @@ func (u *calendarUser) checkDragging(t *testing.T) {
 func (u *calendarUser) checkSearchAndUndo(t *testing.T) {
 	u.put(t, "default", "piano", "SUMMARY:Piano tuner", "DTSTART:20240506T100000Z")
 	u.visit(t, "/calendar")
-	do(t, u.ctx, chromedp.KeyEvent("/piano\r"))
+	typeIn(t, u.ctx, "[name=q]", "piano\r")
 	u.waitFor(t, eventLink("Piano"))
 	do(t, u.ctx, chromedp.KeyEvent("n\r"))
 	const remove = "[action='/calendar/delete'] button, [formaction='/calendar/delete']"

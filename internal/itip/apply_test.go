@@ -136,3 +136,12 @@ func TestDeletedOccurrenceStaysDeleted(t *testing.T) {
 		t.Errorf("undoing sends %v", undo)
 	}
 }
+
+func TestUpdateKeepsPrivate(t *testing.T) {
+	for _, update := range []string{ev(daily, bob, later), ev(daily, bob, later, noon, "CLASS:PUBLIC")} {
+		in := Incoming{Message: parse(t, "METHOD:REQUEST\n"+update), Me: is("bob"), Sender: is("ann")}
+		applied, err := Apply(parse(t, ev(daily, bobYes, "CLASS:PRIVATE")), in)
+		check(t, err)
+		contains(t, text(applied.Calendar), later+" CLASS:PRIVATE !PUBLIC")
+	}
+}

@@ -166,6 +166,9 @@ func (u update) personalize(e, old *event) *ical.Component {
 	if keepsTransp {
 		c.Ensure("TRANSP").SetValue(old.Line("TRANSP").Value())
 	}
+	if class := keyword(old.Line("CLASS").Value()); class != "" && class != "PUBLIC" {
+		c.Ensure("CLASS").SetValue(class) // only the user may show it to those who share the calendar
+	}
 	for _, l := range old.Lines {
 		if isPrivate(l) {
 			c.Lines = append(c.Lines, l)

@@ -2,6 +2,7 @@ package filter
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -36,6 +37,10 @@ func (s *Sorter) findMeeting(m *mail) *meetingMail {
 	}
 	found := &meetingMail{mail: m, from: authors[0], submitters: make(map[covey.AccountID]covey.AccountID)}
 	found.calendar, _ = imip.Read(&m.content, part, imip.MaxInline) // after an error, the stored message is read
+	// A user who forwards a mail with its attachments must not lend their login to a forged change.
+	if !imip.IsBody(m.Summary.Root, part) && !strings.EqualFold(part.Param("method"), "REPLY") {
+		return found
+	}
 	for _, rcpt := range m.cmd.Recipients {
 		_, found.submitters[rcpt.Account] = delivery.CutSubmitter(rcpt.Prefix)
 	}

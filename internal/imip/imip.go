@@ -5,6 +5,7 @@ package imip
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +29,14 @@ func Find(p *message.Part) *message.Part {
 		}
 	}
 	return nil
+}
+
+// IsBody reports whether a part is the mail's body or one of its alternatives, rather than an attachment.
+func IsBody(root, part *message.Part) bool {
+	if root.Media == "multipart/alternative" {
+		return slices.Contains(root.Parts, part)
+	}
+	return root == part || len(root.Parts) > 0 && IsBody(root.Parts[0], part)
 }
 
 // Read returns the content of a part as UTF-8, or TooBig if that exceeds the limit.

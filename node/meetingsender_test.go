@@ -235,3 +235,22 @@ func TestOutboxGetsOnlyAcceptedChanges(t *testing.T) {
 	x.expect("bob", "Canceled: Imported", "Invitation: New")
 	x.expect("carol")
 }
+
+func TestOutboxRetriesOnlyWhoWaits(t *testing.T) {
+	t.Parallel()
+	x := newOutboxTest(t, config(t.TempDir()))
+	x.apply(x.change("One", "alice", "bob", "carol", "typo"))
+	var attempts atomic.Int32
+	x.sendUntil(x.empty, func(m submission.CalendarMessage, send func(submission.CalendarMessage) []error) []error {
+		if attempts.Add(1) == 1 {
+			return bobIsDown(m, send)
+		}
+		if len(m.To) != 1 {
+			t.Errorf("the retry goes to %v", m.To)
+		}
+		return send(m)
+	})
+	x.expect("bob", "Invitation: One")
+	x.expect("carol", "Invitation: One")
+	x.expect("alice", "Not sent: Invitation: One")
+}

@@ -38,14 +38,13 @@ func retryable(err error) bool {
 // An attempt tries to send all messages of one change.
 type attempt struct {
 	*Sender
-	change   *meeting.Announcement
-	user     directory.Account // authorize adds the actor as its Delegate
-	progress *progress
-	waiting  map[covey.Address]error // the recipients who lack this or an earlier change, and why
-	last     bool                    // every failure is final
+	*progress
+	change  *meeting.Announcement
+	user    directory.Account       // authorize adds the actor as its Delegate
+	waiting map[covey.Address]error // the recipients who lack this or an earlier change, and why
+	last    bool                    // every failure is final
 
 	denied    error // why nothing may be sent
-	failures  []failure
 	postponed bool
 }
 
@@ -124,33 +123,26 @@ func (a *attempt) batches(to []covey.Address) (batches [][]covey.Address) {
 	return batches
 }
 
+// sendBatch leaves out those with a final outcome, because a retry for one recipient can go on for days.
 func (a *attempt) sendBatch(ctx context.Context, mail submission.CalendarMessage, batch []covey.Address) {
-	failures, finished := a.progress.batches[mail.ID]
-	if finished {
-		a.failures = append(a.failures, failures...)
+	batch = slices.DeleteFunc(batch, func(to covey.Address) bool { return a.finished[mailCopy{mail.ID, to}] })
+	if len(batch) == 0 {
 		return
 	}
-	sent := 0
-	finished = true
 	for i, err := range a.outcomes(ctx, mail, batch) {
 		switch {
 		case err == nil:
-			sent++
+			a.sent.Inc()
 		case retryable(err) && !a.last:
 			a.waiting[batch[i]] = err
-			finished = false
+			a.postponed = true
+			continue
 		case errors.Is(err, meeting.ErrGone) && mail.Method == string(itip.Cancel): // nobody needs to know
 		default:
-			failures = append(failures, failure{batch[i], err})
+			a.failures = append(a.failures, failure{batch[i], err})
 		}
+		a.finished[mailCopy{mail.ID, batch[i]}] = true
 	}
-	if !finished {
-		a.postponed = true
-		return
-	}
-	a.sent.Add(float64(sent))
-	a.progress.batches[mail.ID] = failures
-	a.failures = append(a.failures, failures...)
 }
 
 // outcomes sends a mail to those of a batch who can get it now.

@@ -32,8 +32,15 @@ type outbox struct {
 
 // progress is what earlier attempts have done for one change.
 type progress struct {
-	batches  map[string][]failure // the finished ones, by ID
+	finished map[mailCopy]bool
+	failures []failure
 	reported bool
+}
+
+// A mailCopy is one recipient's copy of a mail.
+type mailCopy struct {
+	id string
+	to covey.Address
 }
 
 func (s *Sender) newOutbox(o owner) *outbox {
@@ -96,17 +103,17 @@ func (o *outbox) announce(ctx context.Context, pending collection.Announcement, 
 	}
 	note := string(pending.Note)
 	if o.progress[note] == nil {
-		o.progress[note] = &progress{batches: map[string][]failure{}}
+		o.progress[note] = &progress{finished: map[mailCopy]bool{}}
 	}
 	a := &attempt{Sender: o.Sender, change: change, user: user, progress: o.progress[note], waiting: waiting, last: expired}
 	if err := a.run(ctx); err != nil || a.postponed {
 		return err
 	}
-	if len(a.failures) > 0 && !a.progress.reported {
+	if len(a.failures) > 0 && !a.reported {
 		if err := o.report(ctx, a); err != nil {
 			return err
 		}
-		a.progress.reported = true
+		a.reported = true
 	}
 	return o.remove(ctx, pending)
 }

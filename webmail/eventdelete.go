@@ -29,7 +29,6 @@ type eventDeletion struct {
 	time               time.Time
 	before             []byte
 	after              meeting.Result // zero if the whole object was deleted
-	canceled           bool           // guests were notified
 }
 
 // eventDeletions holds the latest deletions on this node. An event does not fit in the notice's cookie,
@@ -87,7 +86,7 @@ func (v eventHandler) delete() error {
 	}
 	d := eventDeletion{
 		id: v.changeID(), calendar: e.calendar.ID, name: e.object.Name, account: v.account.ID,
-		time: v.s.cfg.Now(), before: e.object.Data, canceled: q.Notifies,
+		time: v.s.cfg.Now(), before: e.object.Data,
 	}
 	if err := e.Delete(v.scope(), d.time); err != nil {
 		return v.explainEdit(err)
@@ -130,9 +129,6 @@ func (v eventHandler) undo() error {
 	e, err := eventedit.Parse(d.before, calendarZone(v.request))
 	if err != nil {
 		return err
-	}
-	if d.canceled {
-		e.Supersede(v.s.cfg.Now())
 	}
 	ch := meeting.Change{Name: d.name, Data: e.Encode(v.changeID()), If: collection.IfAbsent}
 	if d.after.ETag != "" {

@@ -7,7 +7,6 @@ package eventedit
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -104,19 +103,6 @@ func (e *Event) Encode(change string) []byte {
 	}
 	e.cal.Ensure(changeProperty).SetValue(change)
 	return e.cal.Encode()
-}
-
-// Supersede makes a version from before a deletion newer than the cancellation that the guests received.
-func (e *Event) Supersede(now time.Time) {
-	highest := 0
-	for _, c := range e.events() {
-		n, _ := strconv.Atoi(c.Line("SEQUENCE").Value()) // 0 if missing
-		highest = max(highest, n)
-	}
-	for _, c := range e.events() {
-		c.Ensure("SEQUENCE").SetValue(strconv.Itoa(highest + 2)) // the cancellation used the next number
-		stamp(c, now)
-	}
 }
 
 func stamp(c *ical.Component, now time.Time) {

@@ -127,3 +127,25 @@ func MergeAnswers(c Change) *ical.Component {
 	}
 	return result
 }
+
+// Reissue returns the organizer's new object with a SEQUENCE above that of the cancellation, if it was stored
+// before. That is how a deletion is undone, and how some clients move a meeting to another calendar. The
+// server's parameters show it, unless the client drops them, so the caller adds when it was deleted, or zero.
+func Reissue(c Change, deleted time.Time) *ical.Component {
+	cal := c.New.Clone()
+	var highest int64
+	canceled := false
+	for e := range cal.Components("VEVENT") {
+		highest = max(highest, versionOf(e).sequence)
+		for l := range e.All("ATTENDEE") {
+			canceled = canceled || byServer(l) && !c.Me.names(l) && (!deleted.IsZero() || l.Param(paramAsked) != "")
+		}
+	}
+	if !canceled {
+		return c.New
+	}
+	for e := range cal.Components("VEVENT") {
+		e.Ensure("SEQUENCE").SetValue(decimal(highest + 2)) // the cancellation used the next number
+	}
+	return cal
+}

@@ -74,8 +74,28 @@ func (s *Service) Apply(ctx context.Context, store *collection.Store, c Change) 
 		if c.IfScheduleTag != "" && r.New != nil {
 			r.New = itip.MergeAnswers(r.Change)
 		}
-		return nil
+		if r.Old != nil || r.roleIn(r.New) != itip.Organizer {
+			return nil
+		}
+		deleted, err := lastDeletion(ctx, store, c.Name)
+		r.New = itip.Reissue(r.Change, deleted)
+		return err
 	})
+}
+
+// lastDeletion returns when an object with a name last left any calendar, or zero if that is not known.
+func lastDeletion(ctx context.Context, store *collection.Store, name string) (last time.Time, _ error) {
+	calendars, err := store.List(ctx, collection.Calendar)
+	for _, c := range calendars {
+		deleted, err := c.DeletedAt(ctx, name)
+		if err != nil {
+			return last, err
+		}
+		if deleted.After(last) {
+			last = deleted
+		}
+	}
+	return last, err
 }
 
 // hasOrganizer reports whether an object may be a meeting, without parsing it.

@@ -77,13 +77,8 @@ func (p participants) decode(private []byte) error {
 	return r.End()
 }
 
-// participants returns the stored bindings, and binds the other addresses of the calendars as they are now.
-func (s *Service) participants(ctx context.Context, private []byte, cals ...*ical.Component) (participants, error) {
-	return s.participantsFor(ctx, directory.Account{}, private, cals...)
-}
-
-// participantsFor is like participants, but an organizer's address that the author shares with others
-// stands for the author.
+// participantsFor returns the stored bindings, and binds the other addresses of the calendars as they are now.
+// An organizer's address that the author shares with others stands for the author.
 func (s *Service) participantsFor(ctx context.Context, author directory.Account, private []byte, cals ...*ical.Component) (participants, error) {
 	p := participants{}
 	if err := p.decode(private); err != nil {

@@ -74,13 +74,6 @@ func (s *Service) findCopy(ctx context.Context, a *arrival) error {
 		return err
 	}
 	for _, c := range calendars {
-		deleted, err := c.DeletedAt(ctx, a.name)
-		if err != nil {
-			return err
-		}
-		if deleted.After(a.deleted) {
-			a.deleted = deleted
-		}
 		e, err := c.LookupUID(ctx, uid)
 		if errors.Is(err, collection.ErrNoObject) {
 			continue
@@ -99,7 +92,8 @@ func (s *Service) findCopy(ctx context.Context, a *arrival) error {
 			return err
 		}
 	}
-	return nil
+	a.deleted, err = lastDeletion(ctx, a.store, a.name)
+	return err
 }
 
 // identify binds the message's addresses that the copy does not have.

@@ -199,3 +199,38 @@ func TestReceiveReplies(t *testing.T) {
 		t.Errorf("got tag %q, want %q and four answers in\n%s", o.ScheduleTag(), stored.ScheduleTag, o.Data)
 	}
 }
+
+func TestStoringAgainOutdatesCancellation(t *testing.T) {
+	for _, renamed := range []bool{false, true} {
+		r, ctx := newReception(t), t.Context()
+		apply := func(key collection.Key, name string, data []byte) {
+			_, err := r.Apply(ctx, r.store, Change{Owner: r.me, Key: key, Name: name, Data: data})
+			r.must(err)
+		}
+		home := collection.Key{Kind: collection.Calendar, Name: collection.DefaultName}
+		work := collection.Key{Kind: collection.Calendar, Name: "work"}
+		r.must(r.store.Create(ctx, work, collection.Properties{}))
+		data := rewritten(r.mail("REQUEST", 0, "me@example.org", "bob@example.org"), "METHOD:REQUEST\n", "").Data
+		apply(home, "a", data)
+		stored, err := r.store.Get(ctx, home, "a")
+		r.must(err)
+		apply(home, "a", nil)
+		if renamed {
+			apply(work, "b", stored.Data)
+		} else {
+			apply(work, "a", data)
+		}
+		list, err := r.store.Announcements(ctx)
+		r.must(err)
+		got := ""
+		for _, pending := range list {
+			a, err := r.Announcement(ctx, r.store, r.me, pending)
+			r.must(err)
+			m := a.Messages[0]
+			got += fmt.Sprintf("%s %s;", m.Method, m.Calendar.Children[0].Line("SEQUENCE").Value())
+		}
+		if got != "REQUEST 0;CANCEL 1;REQUEST 2;" {
+			t.Errorf("renamed %v: got %s", renamed, got)
+		}
+	}
+}

@@ -65,7 +65,13 @@ func TestMeetingInAttachment(t *testing.T) {
 	for _, c := range []struct {
 		multipart, method string
 		records           int
-	}{{"alternative", "CANCEL", 1}, {"mixed", "CANCEL", 0}, {"mixed", "REQUEST", 0}, {"mixed", "REPLY", 1}} {
+	}{
+		{"alternative", "CANCEL", 1},
+		{"mixed", "REQUEST", 1},
+		{"mixed", "CANCEL; name=a.ics", 0},
+		{"mixed", "REQUEST\r\nContent-Disposition: attachment", 0},
+		{"mixed", "REPLY; name=a.ics", 1},
+	} {
 		h := newScripted(t)
 		h.sorter.cfg.Meetings = func() bool { return true }
 		cmd := h.command("bob@example.org", "From: bob@example.org\r\nContent-Type: multipart/"+c.multipart+"; boundary=b\r\n\r\n"+

@@ -32,9 +32,14 @@ func Find(p *message.Part) *message.Part {
 }
 
 // IsBody reports whether a part is the mail's body or one of its alternatives, rather than an attachment.
+// A part with neither a name nor a disposition counts too, because clients add those to what they forward.
 func IsBody(root, part *message.Part) bool {
 	if root.Media == "multipart/alternative" {
 		return slices.Contains(root.Parts, part)
+	}
+	plain := part.Param("name") == "" && (part.Rare == nil || part.Rare.Disposition == "")
+	if plain && slices.Contains(root.Parts, part) {
+		return true
 	}
 	return root == part || len(root.Parts) > 0 && IsBody(root.Parts[0], part)
 }

@@ -41,6 +41,27 @@ func (a announcement) tellGuests(content string) {
 			return content
 		})
 	}
+	a.allowForwarded(content)
+}
+
+// allowForwarded covers a guest who forwards mail to a new owner of an invited address. Such a person
+// cannot be told from someone whom the organizer has invited.
+func (a announcement) allowForwarded(content string) {
+	m := a.meeting
+	if !slices.ContainsFunc(m.guests, participant.passesOn) {
+		return
+	}
+	for _, p := range a.w.people {
+		reached := p.mail[item{kind: original, message: a.mail.name}] != nil
+		inherits := slices.ContainsFunc(m.guests, func(guest participant) bool {
+			return guest.person != p && a.w.owner(guest.written) != guest.person && slices.Contains(a.w.route(guest.written).passed, p)
+		})
+		if reached && (inherits || m.diverged) {
+			o := p.objects.at(m.slot)
+			o.allowed = append(o.allowed, content)
+			m.diverged = true
+		}
+	}
 }
 
 func (a announcement) reply(guest participant, answer string) {

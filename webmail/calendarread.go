@@ -162,7 +162,7 @@ func (r gridReader) describe(o gridObject, instances []ical.Instance) ([]*gridEv
 		}
 	}
 	events := make([]*gridEvent, len(instances))
-	e := gridEvent{calendar: o.calendar, name: o.Name, etag: o.ETag()}
+	e := gridEvent{calendar: o.calendar, name: o.Name, etag: eventTag(o.Entry)}
 	for i, in := range instances {
 		if c := in.Component; i == 0 || c != instances[i-1].Component {
 			e.title = cmp.Or(gridText(c, "SUMMARY"), r.v.lang.T("(no title)"))

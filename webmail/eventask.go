@@ -55,7 +55,7 @@ func (v eventHandler) answered(q eventQuestion) bool {
 
 func (v eventHandler) ask(q eventQuestion) error {
 	q.Action = v.r.URL.Path
-	q.When = eventTimeText(v.lang, q.Fields.When, calendarZone(v.request))
+	q.When = v.timeText(q.Fields.When, calendarZone(v.request))
 	q.Back = v.next()
 	q.Hidden = maps.Clone(v.r.PostForm)
 	q.Hidden.Del("scope")

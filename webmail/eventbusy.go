@@ -35,6 +35,7 @@ type busyPerson struct {
 
 type busyRow struct {
 	Time   string
+	Label  string
 	Chosen bool
 	States []string // for each person: free, busy or unknown
 }
@@ -67,9 +68,10 @@ func (v eventHandler) busyTable(owner covey.Address, guests []eventedit.Guest, w
 		p.Unknown = err != nil
 		t.People = append(t.People, p)
 	}
+	locale := calendarLocaleOf(v.request)
 	for start := from; start.Before(to); start = start.Add(busyStep) {
 		end := start.Add(busyStep)
-		row := busyRow{Time: start.Format("15:04"), Chosen: w.Start.Before(end) && w.End.After(start)}
+		row := busyRow{Time: start.Format("15:04"), Label: locale.clock(start), Chosen: w.Start.Before(end) && w.End.After(start)}
 		for _, p := range t.People {
 			row.States = append(row.States, p.state(start, end))
 		}

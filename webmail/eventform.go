@@ -40,6 +40,9 @@ func (v eventHandler) form() eventForm {
 }
 
 func (v eventHandler) showForm() error {
+	if _, err := v.openCalendar(v.r.FormValue("calendar")); err != nil {
+		return err
+	}
 	isNew := v.r.FormValue("name") == ""
 	f := v.form()
 	f.Set("id", submission.NewID())

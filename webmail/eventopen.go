@@ -34,6 +34,9 @@ var errEventReadOnly = covey.Errorf(covey.Denied, "the event cannot be changed")
 func (v eventHandler) calendars() *calendars.User { return v.s.cfg.Calendars.For(v.account) }
 
 func (v eventHandler) openCalendar(id string) (*calendars.Calendar, error) {
+	if !v.s.hasCalendar() {
+		return nil, collection.ErrNoCollection
+	}
 	return v.calendars().Open(v.r.Context(), cmp.Or(id, collection.DefaultName))
 }
 
@@ -81,7 +84,7 @@ func (v eventHandler) next() string {
 	if next := webui.LocalPath(v.r.FormValue("next")); next != "/" {
 		return next
 	}
-	return "/calendar"
+	return "/calendar?view=agenda" // without a view, a phone would load a second page and lose the notice
 }
 
 func (v eventHandler) finish(n notice) error {
@@ -100,9 +103,10 @@ func (e *openEvent) invited() bool { return e.role.Role == itip.Attendee }
 func (e *openEvent) organizes() bool { return e.role.Role == itip.Organizer }
 
 // hasTag reports whether nothing but answers has changed since a page showed the event.
-func (e *openEvent) hasTag(tag string) bool { return tag == e.tag() || tag == e.object.ETag() }
+func (e *openEvent) hasTag(tag string) bool { return tag == eventTag(e.object.Entry) }
 
-func (e *openEvent) tag() string { return cmp.Or(e.object.ScheduleTag(), e.object.ETag()) }
+// eventTag identifies a version of an event, apart from the answers of others.
+func eventTag(e *collection.Entry) string { return cmp.Or(e.ScheduleTag(), e.ETag()) }
 
 func (e *openEvent) replacement(data []byte) meeting.Change {
 	return replaceEvent(e.object.Name, data, e.object.ETag(), e.object.ScheduleTag())

@@ -49,14 +49,14 @@ func (v eventHandler) showEvent() error {
 	}
 	p := eventPage{eventFacts: v.facts(e), Back: v.next(), Writable: e.writable(), Invited: e.invited(), Recurs: e.Recurs()}
 	if v.r.FormValue("next") == "" {
-		p.Back = href("/calendar", "date", e.Start.In(calendarZone(v.request)).Format(time.DateOnly))
+		p.Back = href("/calendar", "view", "day", "date", e.Start.In(calendarZone(v.request)).Format(time.DateOnly))
 	}
 	p.Hidden = url.Values{"calendar": {e.calendar.ID}, "name": {e.object.Name}, "next": {p.Back}}
 	if e.Recurs() {
 		p.Hidden.Set("instance", strconv.FormatInt(e.RecurrenceID.Unix(), 10))
 	}
 	p.Edit = "/calendar/edit?" + p.Hidden.Encode()
-	p.Hidden.Set("etag", e.tag())
+	p.Hidden.Set("etag", eventTag(e.object.Entry))
 	for _, g := range p.Guests {
 		if strings.EqualFold(g.Address, e.role.Address.String()) {
 			p.Answer = g.Status
@@ -69,7 +69,7 @@ func (v eventHandler) facts(e *openEvent) eventFacts {
 	f, zone := e.Fields(), calendarZone(v.request)
 	facts := eventFacts{
 		Title:      cmp.Or(f.Title, v.lang.T("(no title)")),
-		When:       eventTimeText(v.lang, f.When, zone),
+		When:       v.timeText(f.When, zone),
 		Recurrence: recurrenceText(v.lang, recurrenceOf(e.Series()), zone),
 		Calendar:   v.calendarName(e.calendar),
 		Place:      linkedText(v.lang, f.Place),
@@ -82,7 +82,7 @@ func (v eventHandler) facts(e *openEvent) eventFacts {
 	if e.hidden() {
 		facts.Title = v.lang.T("Busy")
 	}
-	if own := eventTimeText(v.lang, f.When, f.Start.Location()); own != facts.When {
+	if own := v.timeText(f.When, f.Start.Location()); own != facts.When {
 		facts.InOwnZone = own + " (" + f.Start.Location().String() + ")"
 	}
 	if f.Reminder.On {
@@ -106,21 +106,22 @@ func (v eventHandler) calendarName(c *calendars.Calendar) string {
 	return collectionsHandler(v).titleOf(c.Key, c.Properties.Title)
 }
 
-func eventTimeText(lang *i18n.Language, w eventedit.When, zone *time.Location) string {
+func (v eventHandler) timeText(w eventedit.When, zone *time.Location) string {
 	start, end := w.Start.In(zone), w.End.In(zone)
-	layout := i18n.LongDateTime
 	if w.AllDay {
-		layout = i18n.LongDate
 		start, end = w.Days()
 	}
-	from, to := lang.Date(start, layout), lang.Date(end, layout)
-	if from == to {
-		return from
+	first, last := v.lang.Date(start, i18n.LongDate), v.lang.Date(end, i18n.LongDate)
+	clock := calendarLocaleOf(v.request).clock
+	switch {
+	case w.AllDay && first == last:
+		return first
+	case w.AllDay:
+		return first + " – " + last
+	case first == last:
+		return first + " · " + clock(start) + " – " + clock(end)
 	}
-	if start.Format(time.DateOnly) == end.Format(time.DateOnly) {
-		to = end.Format("15:04")
-	}
-	return from + " – " + to
+	return first + " · " + clock(start) + " – " + last + " · " + clock(end)
 }
 
 func reminderText(lang *i18n.Language, minutes int) string {

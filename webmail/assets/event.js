@@ -64,6 +64,8 @@
 			form.requestSubmit();
 		}
 	});
+	// Enter in the guest field must not send the invitations, even if canceling keydown did not stop it.
+	fields.guests.addEventListener("keypress", (e) => { if (e.key === "Enter") e.preventDefault(); });
 	busy.addEventListener("click", (e) => {
 		const button = e.target.closest("tr")?.querySelector("button:enabled");
 		if (!button) return;

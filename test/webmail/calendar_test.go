@@ -91,4 +91,5 @@ func TestCalendarTasks(t *testing.T) {
 	t.Run("views", u.checkViews)
 	t.Run("dragging", u.checkDragging)
 	t.Run("search and undo", u.checkSearchAndUndo)
+	t.Run("editor", u.checkEditor)
 }

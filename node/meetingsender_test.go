@@ -254,3 +254,13 @@ func TestOutboxRetriesOnlyWhoWaits(t *testing.T) {
 	x.expect("carol", "Invitation: One")
 	x.expect("alice", "Not sent: Invitation: One")
 }
+
+func TestOutboxDefinesZones(t *testing.T) {
+	t.Parallel()
+	x := newOutboxTest(t, config(t.TempDir()))
+	c := x.change("Plan", "alice", "bob")
+	c.Data = bytes.Replace(c.Data, []byte(":20900301T100000Z"), []byte(";TZID=Europe/Berlin:20900301T100000"), 1)
+	x.apply(c)
+	x.sendAll()
+	x.expectText("bob", "BEGIN:VTIMEZONE\r\nTZID:Europe/Berlin\r\n")
+}

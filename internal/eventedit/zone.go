@@ -48,6 +48,32 @@ func (e *Event) define(t time.Time) frame {
 	return frame{tzid: name}
 }
 
+// WithZones returns cal with a VTIMEZONE, valid from now on, for each IANA zone that its events use and
+// that it does not define. CalDAV clients may leave these out, but mail must have them (RFC 5546
+// section 3.2.2). The result shares its other parts with cal, which is not modified.
+func WithZones(cal *ical.Component, now time.Time) *ical.Component {
+	seen := make(map[string]bool)
+	for c := range cal.Components("VTIMEZONE") {
+		seen[c.Line("TZID").Text()] = true
+	}
+	var added []*ical.Component
+	for c := range cal.Components("VEVENT") {
+		for _, l := range c.Lines {
+			name := l.Param("TZID")
+			if seen[name] {
+				continue
+			}
+			seen[name] = true
+			if zone := LoadZone(name); zone != nil {
+				added = append(added, timeZone(now.In(zone)))
+			}
+		}
+	}
+	complete := *cal
+	complete.Children = append(added, cal.Children...)
+	return &complete
+}
+
 // timeZone describes the zone of t from then on. Outlook reads one STANDARD and one DAYLIGHT with a rule
 // such as "last Sunday of March", so that form is used whenever it is right for the next years.
 // Otherwise each change is listed.

@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/addrlist"
 	"github.com/covey-mail/covey/internal/charset"
+	"github.com/covey-mail/covey/internal/eventedit"
 	"github.com/covey-mail/covey/internal/itip"
 	"github.com/covey-mail/covey/internal/service/meeting"
 	"github.com/covey-mail/covey/submission"
@@ -87,7 +88,8 @@ func (a *attempt) authorize(ctx context.Context) error {
 
 // compose returns the mail for a message, without its ID and recipients.
 func (a *attempt) compose(ctx context.Context, m itip.Message) (submission.CalendarMessage, error) {
-	mail := submission.CalendarMessage{From: m.From, Date: a.change.Time, Method: string(m.Method), Calendar: m.Calendar.Encode()}
+	cal := eventedit.WithZones(m.Calendar, a.change.Time)
+	mail := submission.CalendarMessage{From: m.From, Date: a.change.Time, Method: string(m.Method), Calendar: cal.Encode()}
 	owns, err := a.cfg.Directory.Owns(ctx, a.user.ID, m.From)
 	if !owns { // since a rename
 		mail.From = a.user.Address

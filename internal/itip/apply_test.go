@@ -46,6 +46,7 @@ func TestApply(t *testing.T) {
 		{"canceled first", "", cancel + ev(bob), "", off},
 		{"stays canceled", ev(bob, off), request + ev(bob), same, ""},
 		{"late cancellation", ev(bob, second), cancel + ev(bob), same, ""},
+		{"canceled later with a lower sequence", ev(daily, bob, second), cancel + ev(daily, bob, later), "", off + " " + second},
 		{"late cancellation of one", ev(daily, bob, second), cancel + on(2, bob), same, ""},
 		{"another guest removed", ev(bob, cy), cancel + ev(cy, second), same, ""},
 		{"one canceled", ev(daily, bob), cancel + on(2, bob), "1@10aN 3@10aN", off},

@@ -189,6 +189,11 @@ func (u update) cancel() {
 			continue
 		}
 		v := versionOf(e.Component)
+		if old := u.old.events[id]; old != nil && v.stamp > versionOf(old.Component).stamp {
+			// Cyrus raises SEQUENCE in an invitation but not in its own copy, from which it cancels.
+			v = v.atLeast(versionOf(old.Component))
+			v.write(e.Component)
+		}
 		if u.supersedes(id, e) {
 			u.cancelOne(id, e)
 		} else if id == series || u.old.outdates(id, e) {

@@ -64,19 +64,44 @@ func (e attendeeEdit) check() error {
 	return nil
 }
 
-func (e attendeeEdit) prepare() error {
-	if !e.byServer() {
-		return nil
+// takeOverReplies reports whether Thunderbird has filed an invitation or an update from mail. It marks
+// those SCHEDULE-AGENT=CLIENT but then leaves the reply to the server, so the mark is removed. It
+// deliberately does not answer encrypted mail.
+func (e attendeeEdit) takeOverReplies() bool {
+	var marked []*ical.Line
+	for _, next := range e.next.events {
+		if next.Line("X-MOZ-RECEIVED-ENCRYPTED") != nil {
+			return false
+		}
+		l := next.Line("ORGANIZER")
+		if keyword(l.Param("SCHEDULE-AGENT")) == "CLIENT" && next.Line("X-MOZ-RECEIVED-SEQUENCE") != nil {
+			marked = append(marked, l)
+		}
 	}
-	if err := e.check(); err != nil {
-		return err
+	for _, l := range marked {
+		l.SetParam("SCHEDULE-AGENT")
+	}
+	return len(marked) > 0
+}
+
+func (e attendeeEdit) prepare() error {
+	fromMail := e.takeOverReplies() // the changes and the version are then the organizer's
+	if !fromMail {
+		if !e.byServer() {
+			return nil
+		}
+		if err := e.check(); err != nil {
+			return err
+		}
 	}
 	for id, next := range e.next.events {
 		old := e.old.at(id)
 		var organizer *ical.Line
 		if old != nil {
-			versionOf(old.Component).write(next.Component)
 			organizer = old.Line("ORGANIZER")
+		}
+		if old != nil && !fromMail {
+			versionOf(old.Component).write(next.Component)
 		}
 		if l := next.Line("ORGANIZER"); l != nil {
 			carryState(l, organizer, Reply)
@@ -148,7 +173,8 @@ func (e attendeeEdit) answered() []instance {
 		}
 		forced := next != nil && number(next.Line("ORGANIZER").Param(paramForced)) > number(invitation.Line("ORGANIZER").Param(paramForced))
 		exception := len(ids) > 0 && ids[0] == series && after != ofSeries
-		if before != after || forced || exception {
+		newTime := old.live() && next.live() && after != NeedsAction && !sameTimes(old, next) // see takeOverReplies
+		if before != after || forced || exception || newTime {
 			ids = append(ids, id)
 		}
 	}

@@ -26,7 +26,7 @@ func TestEncodedText(t *testing.T) {
 	} {
 		got := slices.Collect(Properties("SUMMARY"+tt.line+"\nDTSTART:20270504\n", ""))
 		if len(got) != 2 || Text(got[0].Value) != tt.want {
-			t.Errorf("%.80q: got %.80q, want %.80q and a start", tt.line, got, tt.want)
+			t.Errorf("%.80v: got %.80v, want %.80v and a start", tt.line, got, tt.want)
 		}
 	}
 }
@@ -35,7 +35,7 @@ func TestLineEndings(t *testing.T) {
 	for _, end := range []string{"\r\n", "\n", "\r", "\r\r\n"} {
 		got := slices.Collect(Properties(strings.ReplaceAll("SUMMARY:a\n b\nUID:1\n", "\n", end), ""))
 		if len(got) != 2 || got[0].Value != "ab" {
-			t.Errorf("%q: got %q, want the summary ab and a UID", end, got)
+			t.Errorf("%v: got %v, want the summary ab and a UID", end, got)
 		}
 	}
 }

@@ -128,6 +128,9 @@ func MergeAnswers(c Change) *ical.Component {
 	return result
 }
 
+// reissueStep skips the SEQUENCE that the cancellation used.
+const reissueStep = 2
+
 // Reissue returns the organizer's new object with a SEQUENCE above that of the cancellation, if it was stored
 // before. That is how a deletion is undone, and how some clients move a meeting to another calendar. The
 // server's parameters show it, unless the client drops them, so the caller adds when it was deleted, or zero.
@@ -145,7 +148,7 @@ func Reissue(c Change, deleted time.Time) *ical.Component {
 		return c.New
 	}
 	for e := range cal.Components("VEVENT") {
-		e.Ensure("SEQUENCE").SetValue(decimal(highest + 2)) // the cancellation used the next number
+		e.Ensure("SEQUENCE").SetValue(decimal(highest + reissueStep))
 	}
 	return cal
 }

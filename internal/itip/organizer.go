@@ -130,6 +130,9 @@ func (e organizerEdit) rememberRemoved() {
 // advance stamps every event, and raises SEQUENCE where RFC 5546 section 2.1.4 requires it.
 func (e organizerEdit) advance(p plan) {
 	target := e.old.nextVersion(e.Now)
+	if own := e.next.nextVersion(e.Now); e.Old == nil && own.sequence > reissueStep {
+		target.stamp = own.stamp // after Reissue, the cancellation must not look later
+	}
 	raise := make(map[instance]bool)
 	for _, id := range e.ids {
 		old, next := e.old.at(id), e.next.events[id]

@@ -57,7 +57,7 @@ func TestManageCollections(t *testing.T) {
 	s.shows(collectionsPath, "&gt;Work", "-<q>", `fill="#ff0000"`, "Calendar · 3 items", "Address book · 1 item", "-another server")
 
 	s.followPost(collectionsPath, url.Values{"do": {"save"}, "id": {"cwork"}, "title": {"Job"}, "color": {"#00ff00"}})
-	s.shows(collectionsPath+"?edit=cwork", `value="Job"`, `value="#00ff00"`, `value="delete"`, "cannot be recovered")
+	s.shows(collectionsPath+"?edit=cwork", `value="Job"`, `value="#00ff00"`, `value="delete"`, "cannot be recovered", "organizers are not told")
 	s.shows(collectionsPath+"?edit=cdefault", `-value="delete"`)
 	w := s.do(collectionsPath+"/download?id=cwork", nil)
 	if strings.Count(w.Body.String(), "BEGIN:VEVENT") != 3 || !strings.Contains(w.Header().Get("Content-Disposition"), `attachment; filename="Job.ics"`) {

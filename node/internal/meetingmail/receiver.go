@@ -47,6 +47,7 @@ func NewReceiver(s *Sender, budget *memory.Budget) *Receiver {
 		Name: "covey_meeting_received_total", Help: "Attempts by this node to apply a delivered meeting message to a calendar.",
 	}, []string{"result"})
 	received.WithLabelValues(string(receiveFailed)) // so that the first failure is an increase
+	received.WithLabelValues(string(receiveDelayed))
 	return &Receiver{cfg: s.cfg, led: s.ledShards, memory: budget, received: received, postponed: map[owner]time.Time{}}
 }
 

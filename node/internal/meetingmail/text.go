@@ -125,6 +125,8 @@ func failureNotice(lang *i18n.Language, to covey.Address, change *meeting.Announ
 		}
 		lines = append(lines, f.to.String()+": "+reason)
 	}
+	// A reason such as a hold or a limit sounds as if the message were only delayed.
+	lines = append(lines, "", lang.T("The message will not be sent later. Please tell them yourself."))
 	return automail.Message{
 		Language: lang,
 		FromName: automail.System,

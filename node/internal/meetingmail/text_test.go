@@ -4,9 +4,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/ical"
 	"github.com/covey-mail/covey/internal/itip"
+	"github.com/covey-mail/covey/internal/service/meeting"
 )
 
 func TestDescribe(t *testing.T) {
@@ -25,6 +27,22 @@ func TestDescribe(t *testing.T) {
 		}
 		if _, text := describe(german, itip.Message{Method: itip.Request, Calendar: cal}); !strings.Contains(text, want) {
 			t.Errorf("got %q, want %q in it", text, want)
+		}
+	}
+}
+
+func TestFailureNoticeIsFinal(t *testing.T) {
+	cal, err := ical.Parse([]byte("BEGIN:VCALENDAR\nBEGIN:VEVENT\nEND:VEVENT\nEND:VCALENDAR\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	english, _ := i18n.Find("en")
+	change := &meeting.Announcement{Messages: []itip.Message{{Method: itip.Request, Calendar: cal}}}
+	held := failure{covey.Address{Local: "eve", Domain: "example.net"}, covey.Errorf(covey.Limit, "on hold")}
+	notice := failureNotice(english, covey.Address{Local: "ann", Domain: "example.org"}, change, []failure{held})
+	for _, want := range []string{"eve@example.net: ", "will not be sent later"} {
+		if !strings.Contains(notice.Body, want) {
+			t.Errorf("got %q, want %q in it", notice.Body, want)
 		}
 	}
 }

@@ -359,6 +359,13 @@ groups:
         annotations:
           summary: 'Invitations cannot be sent on {{ $labels.instance }}'
           description: 'Search the log for "meeting messages delayed".'
+      - alert: CoveyCalendarUpdatesDelayed
+        expr: rate(covey_meeting_received_total{result="delayed"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Delivered invitations do not reach calendars on {{ $labels.instance }}'
+          description: 'Search the log for "calendar update delayed".'
       - alert: CoveyPasswordGuessing
         expr: sum by (job) (rate(covey_logon_tries_total{outcome="limited"}[5m])) > 1
         for: 5m

@@ -27,7 +27,7 @@ type eventDeletion struct {
 	id, calendar, name string
 	account            covey.AccountID
 	time               time.Time
-	before             []byte
+	before, private    []byte
 	after              meeting.Result // zero if the whole object was deleted
 }
 
@@ -44,7 +44,7 @@ func (ds *eventDeletions) add(d eventDeletion) {
 	ds.list = slices.Insert(ds.list, 0, d)
 	size := 0
 	for i, old := range ds.list {
-		size += len(old.before)
+		size += len(old.before) + len(old.private)
 		if i == maxEventUndos || size > maxEventUndoBytes || d.time.Sub(old.time) > eventUndoTTL {
 			ds.list = slices.Delete(ds.list, i, len(ds.list))
 			return
@@ -86,7 +86,7 @@ func (v eventHandler) delete() error {
 	}
 	d := eventDeletion{
 		id: v.changeID(), calendar: e.calendar.ID, name: e.object.Name, account: v.account.ID,
-		time: v.s.cfg.Now(), before: e.object.Data,
+		time: v.s.cfg.Now(), before: e.object.Data, private: e.object.Private,
 	}
 	if err := e.Delete(v.scope(), d.time); err != nil {
 		return v.explainEdit(err)
@@ -134,6 +134,7 @@ func (v eventHandler) undo() error {
 	if d.after.ETag != "" {
 		ch = replaceEvent(d.name, ch.Data, d.after.ETag, d.after.ScheduleTag)
 	}
+	ch.Origin = d.private
 	_, err = c.Apply(v.r.Context(), ch)
 	switch {
 	case err == nil || v.wrote(c, d.name):

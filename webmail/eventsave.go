@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"net/url"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/eventedit"
@@ -38,7 +40,35 @@ func (v eventHandler) save() error {
 	return v.update(f, e)
 }
 
-func (v eventHandler) saved() error { return v.finish(notice{Text: v.lang.T("Event saved.")}) }
+func (v eventHandler) saved() error {
+	v.flash(notice{Text: v.lang.T("Event saved.")})
+	v.redirect(v.nextShowingEvent())
+	return nil
+}
+
+// nextShowingEvent returns the page to go back to. A view that would not show the saved event moves to its date.
+func (v eventHandler) nextShowingEvent() string {
+	next, err := url.Parse(v.next())
+	if err != nil || next.Path != "/calendar" {
+		return v.next()
+	}
+	w, err := v.form().when()
+	if err != nil { // a guest's form has no times
+		return v.next()
+	}
+	zone := calendarZone(v.request)
+	p := calendarPage{calendarLocale: calendarLocaleOf(v.request), lang: v.lang}
+	if p.Date, err = time.Parse(time.DateOnly, next.Query().Get("date")); err != nil {
+		p.Date = gridTime(v.s.cfg.Now(), zone).Truncate(gridDay)
+	}
+	view := next.Query().Get("view")
+	p.setView(view)
+	e := gridEvent{start: gridTime(w.Start, zone), end: gridTime(w.End, zone)}
+	if e.start.Before(p.end) && !e.lastDay().Before(p.start) {
+		return v.next()
+	}
+	return p.Link(view, e.start)
+}
 
 func (v eventHandler) change(c *calendars.Calendar, f eventedit.Fields) eventedit.Change {
 	organizer := eventedit.Guest{Address: c.Owner.Address.String()}
@@ -62,13 +92,13 @@ func (v eventHandler) create(f eventForm) error {
 	if err != nil {
 		return v.explainEdit(err)
 	}
-	return v.add(c, e)
+	return v.add(c, e, nil)
 }
 
-// add stores a new object, unless an earlier attempt of this request did.
-func (v eventHandler) add(c *calendars.Calendar, e *eventedit.Event) error {
+// add stores a new object, unless an earlier attempt of this request did. See meeting.Change for origin.
+func (v eventHandler) add(c *calendars.Calendar, e *eventedit.Event, origin []byte) error {
 	id := v.changeID()
-	_, err := c.Apply(v.r.Context(), meeting.Change{Name: id + ".ics", Data: e.Encode(id), If: collection.IfAbsent})
+	_, err := c.Apply(v.r.Context(), meeting.Change{Name: id + ".ics", Data: e.Encode(id), If: collection.IfAbsent, Origin: origin})
 	if errors.Is(err, collection.ErrCondition) {
 		return nil
 	}
@@ -146,7 +176,7 @@ func (v eventHandler) store(e *openEvent, fields eventedit.Fields) error {
 		return v.explainEdit(err)
 	}
 	if rest != nil {
-		if err := v.add(e.calendar, rest); err != nil {
+		if err := v.add(e.calendar, rest, e.object.Private); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,10 @@ type Change struct {
 	If            collection.Condition
 	IfScheduleTag string // without quotes; if it differs, the error is collection.ErrCondition
 	NoReply       bool   // Schedule-Reply: F
+
+	// Origin is the private data of the object that Data was split from or restores. Its addresses keep
+	// standing for the same accounts.
+	Origin []byte
 }
 
 func (c *Change) holds(current *collection.Entry) bool {
@@ -74,28 +78,11 @@ func (s *Service) Apply(ctx context.Context, store *collection.Store, c Change) 
 		if c.IfScheduleTag != "" && r.New != nil {
 			r.New = itip.MergeAnswers(r.Change)
 		}
-		if r.Old != nil || r.roleIn(r.New) != itip.Organizer {
+		if r.Old != nil || r.New == nil {
 			return nil
 		}
-		deleted, err := lastDeletion(ctx, store, c.Name)
-		r.New = itip.Reissue(r.Change, deleted)
-		return err
+		return r.resume(ctx, store)
 	})
-}
-
-// lastDeletion returns when an object with a name last left any calendar, or zero if that is not known.
-func lastDeletion(ctx context.Context, store *collection.Store, name string) (last time.Time, _ error) {
-	calendars, err := store.List(ctx, collection.Calendar)
-	for _, c := range calendars {
-		deleted, err := c.DeletedAt(ctx, name)
-		if err != nil {
-			return last, err
-		}
-		if deleted.After(last) {
-			last = deleted
-		}
-	}
-	return last, err
 }
 
 // hasOrganizer reports whether an object may be a meeting, without parsing it.
@@ -181,8 +168,11 @@ func (s *Service) newRevision(ctx context.Context, store *collection.Store, c Ch
 		return nil, err
 	}
 	r.people, err = s.participantsFor(ctx, c.Owner, stored.Private, r.Old, r.New)
+	if err != nil {
+		return nil, err
+	}
 	r.Me = r.people.match(c.Owner)
-	return r, err
+	return r, r.inherit(c.Origin)
 }
 
 // parseVersion returns nil for a version that does not exist.

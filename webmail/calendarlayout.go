@@ -44,6 +44,12 @@ type gridBox struct {
 	column, span, columns int
 }
 
+// A gridBar is the part of an event that is in one row.
+type gridBar struct {
+	event       *gridEvent
+	first, last int // indexes of days
+}
+
 func (e *gridEvent) firstDay() time.Time { return e.start.Truncate(gridDay) }
 
 func (e *gridEvent) lastDay() time.Time {
@@ -81,7 +87,7 @@ func (p *calendarPage) arrange(events []*gridEvent) {
 		}
 	case "month":
 		for day := p.start; day.Before(p.end); day = day.Add(7 * gridDay) {
-			p.Rows = append(p.Rows, p.barRow(events, day, 7, maxLanes))
+			p.Rows = append(p.Rows, p.barRow(events, nil, day, 7, maxLanes))
 		}
 	case "week":
 		p.arrangeHours(events, 7, maxLanes, maxWeekColumns)
@@ -102,8 +108,9 @@ func (p *calendarPage) addToAgenda(day time.Time, e *gridEvent) {
 	last.Events = append(last.Events, p.eventLink(e, "", p.eventTimes(e)))
 }
 
-// barRow puts each of the sorted events into the first lane that is free on its days.
-func (p *calendarPage) barRow(events []*gridEvent, start time.Time, days, lanes int) gridRow {
+// barRow puts each of the sorted events into the first lane that is free on its days. The last line counts
+// the rest, together with the overflow from the hours.
+func (p *calendarPage) barRow(events []*gridEvent, overflow []gridBar, start time.Time, days, lanes int) gridRow {
 	row := gridRow{Days: make([]gridColumn, days)}
 	for i := range row.Days {
 		row.Days[i] = gridColumn{Date: start.AddDate(0, 0, i), Class: p.Style.number("x", i)}
@@ -117,28 +124,51 @@ func (p *calendarPage) barRow(events []*gridEvent, start time.Time, days, lanes 
 		}
 		lane := slices.IndexFunc(freeFrom, func(day int) bool { return day <= first })
 		if lane < 0 {
-			for i := first; i <= last; i++ {
-				row.Days[i].More++
-			}
+			overflow = append(overflow, gridBar{e, first, last})
 			continue
 		}
 		freeFrom[lane] = last + 1
 		used = max(used, lane+1)
-		class := p.Style.number("x", first) + p.Style.number("w", last-first+1) + p.Style.number("y", lane)
-		if !e.isLong() && first == last {
-			class += " cal-dot"
-		}
-		if e.lastDay().After(row.Days[last].Date) {
-			class += " cal-cut"
-		}
-		label := ""
-		if !e.allDay && !e.start.Before(start) {
-			label = p.clock(e.start)
-		}
-		row.Bars = append(row.Bars, p.eventLink(e, class, label))
+		p.addBar(&row, gridBar{e, first, last}, lane)
 	}
+	p.addOverflow(&row, overflow, used)
 	row.Class = p.Style.number("days", days) + p.Style.number("lanes", used+1)
 	return row
+}
+
+// addOverflow counts the bars on each day. One that is alone on its days takes the place of the count.
+func (p *calendarPage) addOverflow(row *gridRow, bars []gridBar, lane int) {
+	counts := make([]int, len(row.Days))
+	for _, b := range bars {
+		for i := b.first; i <= b.last; i++ {
+			counts[i]++
+		}
+	}
+	for _, b := range bars {
+		if days := counts[b.first : b.last+1]; slices.Max(days) == 1 {
+			p.addBar(row, b, lane)
+			clear(days)
+		}
+	}
+	for i, n := range counts {
+		row.Days[i].More = n
+	}
+}
+
+func (p *calendarPage) addBar(row *gridRow, b gridBar, lane int) {
+	e := b.event
+	class := p.Style.number("x", b.first) + p.Style.number("w", b.last-b.first+1) + p.Style.number("y", lane)
+	if !e.isLong() && b.first == b.last {
+		class += " cal-dot"
+	}
+	if e.lastDay().After(row.Days[b.last].Date) {
+		class += " cal-cut"
+	}
+	label := ""
+	if !e.allDay && !e.start.Before(row.Days[b.first].Date) {
+		label = p.clock(e.start)
+	}
+	row.Bars = append(row.Bars, p.eventLink(e, class, label))
 }
 
 func (p *calendarPage) arrangeHours(events []*gridEvent, days, lanes, columns int) {
@@ -158,13 +188,19 @@ func (p *calendarPage) arrangeHours(events []*gridEvent, days, lanes, columns in
 			boxes[i] = append(boxes[i], gridBox{event: e, top: top, bottom: bottom})
 		}
 	}
-	row := p.barRow(long, p.start, days, lanes)
+	var overflow []gridBar
+	for i := range boxes {
+		placed, rest := packBoxes(boxes[i], columns)
+		boxes[i] = placed
+		for _, e := range rest {
+			overflow = append(overflow, gridBar{e, i, i})
+		}
+	}
+	row := p.barRow(long, overflow, p.start, days, lanes)
 	row.Class += p.Style.number("now", p.Now.Hour()*60+p.Now.Minute())
 	for i := range row.Days {
 		day := &row.Days[i]
-		placed := packBoxes(boxes[i], columns)
-		day.More += len(boxes[i]) - len(placed)
-		for _, b := range placed {
+		for _, b := range boxes[i] {
 			class := p.Style.number("y", b.top) + p.Style.number("h", b.bottom-b.top)
 			class += p.Style.number("x", b.column) + p.Style.number("w", b.span) + p.Style.number("of", b.columns)
 			if b.event.lastDay().After(day.Date) {
@@ -176,8 +212,8 @@ func (p *calendarPage) arrangeHours(events []*gridEvent, days, lanes, columns in
 	p.Rows = []gridRow{row}
 }
 
-// packBoxes puts overlapping boxes side by side, and returns those that fit. They must be sorted by top.
-func packBoxes(boxes []gridBox, maxColumns int) (placed []gridBox) {
+// packBoxes puts overlapping boxes side by side, as far as they fit. They must be sorted by top.
+func packBoxes(boxes []gridBox, maxColumns int) (placed []gridBox, rest []*gridEvent) {
 	freeFrom := make([]int, maxColumns)
 	group := 0 // the index of the first box after the latest gap
 	for _, b := range boxes {
@@ -189,10 +225,12 @@ func packBoxes(boxes []gridBox, maxColumns int) (placed []gridBox) {
 		if b.column >= 0 {
 			freeFrom[b.column] = b.bottom
 			placed = append(placed, b)
+		} else {
+			rest = append(rest, b.event)
 		}
 	}
 	widenBoxes(placed[group:])
-	return placed
+	return placed, rest
 }
 
 // widenBoxes divides a day's width among a group, and extends each box up to its neighbor.

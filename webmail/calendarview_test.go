@@ -128,6 +128,21 @@ func TestCalendarNotesWhatIsMissing(t *testing.T) {
 	}
 }
 
+func TestCalendarShowsSingleOverflow(t *testing.T) {
+	for _, times := range []string{"DTSTART:20270303T100000", "DTSTART;VALUE=DATE:20270303 DURATION:P2D"} {
+		for _, view := range []string{"week", "month"} {
+			s := newSite(t)
+			path := "/calendar?date=2027-03-03&view=" + view
+			for i := range 5 {
+				s.gridPut(fmt.Sprint("E", i), times)
+			}
+			s.shows(path, ">E3<", ">E4<", "-cal-more")
+			s.gridPut("E5", times)
+			s.shows(path, ">E3<", "->E4<", ">2 more<")
+		}
+	}
+}
+
 func TestCalendarSearch(t *testing.T) {
 	s := newSite(t)
 	s.gridPut("Choir", "DTSTART:19900101T190000 RRULE:FREQ=WEEKLY;COUNT=3 LOCATION:Zürich ATTENDEE;CN=Dora:mailto:d@example.net")
@@ -148,7 +163,7 @@ func FuzzPackBoxes(f *testing.F) {
 			top += int(pair[0])
 			boxes = append(boxes, gridBox{top: top, bottom: top + 1 + int(pair[1])})
 		}
-		placed := packBoxes(boxes, 4)
+		placed, _ := packBoxes(boxes, 4)
 		for i, a := range placed {
 			if a.span < 1 || a.column+a.span > a.columns {
 				t.Fatalf("%v is outside its day", a)

@@ -202,3 +202,30 @@ func TestEventOfGuest(t *testing.T) {
 		s.stores(1, "TENTATIVE")
 	}
 }
+
+func TestEventPagesHaveLinksAndSearch(t *testing.T) {
+	s := newEditSite(t, "CONFERENCE:https://example.net/call\nURL:https://example.net/info\nCONFERENCE:javascript:x\n")
+	s.shows("/calendar/event"+s.query, `href="https://example.net/call"`, `href="https://example.net/info"`, `-href="javascript`, "Search events")
+	s.shows("/calendar/edit"+s.query, "Search events")
+}
+
+func TestEventIsInViewAfterSaving(t *testing.T) {
+	s := newEditSite(t, "")
+	for next, want := range map[string]string{
+		"/calendar?view=week":                   "/calendar?date=2100-03-09&view=week",
+		"/calendar?date=2100-03-10&view=day":    "/calendar?date=2100-03-09&view=day",
+		"/calendar?date=2100-03-01&view=agenda": "/calendar?date=2100-03-01&view=agenda",
+		"/calendar/search?q=x":                  "/calendar/search?q=x",
+	} {
+		w := s.do("/calendar/save", url.Values{"start": {"2100-03-09T23:00"}, "end": {"2100-03-10T00:00"}, "next": {next}})
+		if got := w.Header().Get("Location"); got != want {
+			t.Errorf("from %s: got %q, want %q", next, got, want)
+		}
+	}
+}
+
+func TestEventCancellationIsOnlyDownloaded(t *testing.T) {
+	s := newSite(t)
+	s.keep("INBOX", meetingMail("CANCEL"))
+	s.shows(cardAt+"1", ">Download<", "-Add to calendar")
+}

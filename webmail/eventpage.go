@@ -72,7 +72,7 @@ func (v eventHandler) facts(e *openEvent) eventFacts {
 		When:       v.timeText(f.When, zone),
 		Recurrence: recurrenceText(v.lang, recurrenceOf(e.Series()), zone),
 		Calendar:   v.calendarName(e.calendar),
-		Place:      linkedText(v.lang, f.Place),
+		Place:      eventPlaces(v.lang, &calendar.Event{Location: f.Place, Conferences: e.links()}),
 		Notes:      eventDetails(v.lang, &calendar.Event{Details: f.Notes}),
 		Organizer:  eventedit.GuestOf(e.Component.Line("ORGANIZER")),
 		Private:    f.Private,
@@ -97,6 +97,17 @@ func (v eventHandler) facts(e *openEvent) eventFacts {
 		}
 	}
 	return facts
+}
+
+// links returns the addresses that apps store apart from the place, such as that of a video call.
+func (e *openEvent) links() (uris []string) {
+	const maxLinks = 8
+	for _, l := range e.Component.Lines {
+		if (l.Name == "CONFERENCE" || l.Name == "URL") && len(uris) < maxLinks {
+			uris = append(uris, ical.Text(l.Value()))
+		}
+	}
+	return uris
 }
 
 func (v eventHandler) calendarName(c *calendars.Calendar) string {

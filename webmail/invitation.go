@@ -23,6 +23,7 @@ type invitation struct {
 	Day        string    // formatted dates of an all-day event, or a time without a zone
 	Zone       string    // name of an unrecognized time zone
 	NoStart    bool      // the event needs a start, but it is missing or unreadable
+	Canceled   bool
 	Duration   string
 	Recurrence string
 	Occurrence *occurrenceNote
@@ -62,6 +63,7 @@ func (b *bodyRenderer) addEventCards(f display.File, a attachment) bool {
 		c := eventCard(b.v.lang, e, a)
 		c.Recurrence = recurrenceText(b.v.lang, file.Recurrence(i), zone)
 		c.Update, c.Details = b.findUpdate(e), eventDetails(b.v.lang, e)
+		c.Canceled = e.Cancelled()
 		if i == 0 {
 			c.Calendar = notes
 		}

@@ -16,7 +16,7 @@ func TestInitOffersBlocklists(t *testing.T) {
 		"yes\nSpamhaus, psbl\n": {"zen.spamhaus.org=127.0.0.[2..11]", "psbl.surriel.com"},
 	} {
 		person, program := pseudoTerminal(t)
-		if _, err := io.WriteString(person, answers+"\n"); err != nil { // the last question is about host mail
+		if _, err := io.WriteString(person, answers+"\n\n"); err != nil { // the last questions are about host mail and colleagues
 			t.Fatal(err)
 		}
 		c, cfg := initCmd{Hostname: "mail.example.org", Account: "ann@example.org", ACME: new(false)}, node.DefaultConfig(t.TempDir(), 0)

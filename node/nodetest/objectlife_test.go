@@ -2,9 +2,7 @@ package nodetest
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,14 +18,6 @@ import (
 	"github.com/covey-mail/covey/transfer"
 )
 
-// retainingObjects keeps what is deleted, as a user's session does.
-type retainingObjects struct{ transfer.Objects }
-
-func (o retainingObjects) Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader) error {
-	cmd.Retain.Time = time.Now()
-	return o.Objects.Write(ctx, cmd, body)
-}
-
 // storedObjects is valid until the account moves.
 func storedObjects(t *testing.T, n *Node, user string) objecttest.Account {
 	t.Helper()
@@ -35,7 +25,8 @@ func storedObjects(t *testing.T, n *Node, user string) objecttest.Account {
 	t.Cleanup(func() { client.Close() })
 	a := MustRun(t, n, ops.FindAccount, admin.Name{Name: user}).Current
 	objects := transfer.Objects{Client: transfer.NewClient(client.Transfer), Account: transfer.Account{ID: a.ID, Shard: a.Shard}}
-	return objecttest.Open(t, retainingObjects{objects})
+	objects.Retain.Time = time.Now() // as in a user's session
+	return objecttest.Open(t, objects)
 }
 
 func TestRejoinMergesObjects(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/transform"
+
+	"github.com/covey-mail/covey/internal/charset"
 )
 
 // How many raw bytes of a text part are kept for the preview.
@@ -82,7 +84,11 @@ func (v *preview) text() string {
 	if len(raw) > MaxPreview {
 		raw = trimPartialRune(raw) // a partial last character would make it invalid UTF-8
 	}
-	s := toUTF8(charsetOf(v.part, raw), raw)
+	name := charsetOf(v.part, raw)
+	if v.part.Media != "text/html" && !v.part.delSp() && charset.NewDecoder(name) == nil && utf8.Valid(raw) {
+		return oneLine(raw, MaxPreview) // the common case needs no copy
+	}
+	s := toUTF8(name, raw)
 	switch {
 	case v.part.Media == "text/html":
 		s = html.UnescapeString(stripTags(s))
@@ -126,11 +132,16 @@ func trimPartialRune(b []byte) []byte {
 
 // oneLine returns the start of s without line endings and control characters, truncated at a
 // character boundary.
-func oneLine(s string, limit int) string {
+func oneLine[T string | []byte](s T, limit int) string {
 	var b strings.Builder
 	b.Grow(limit)
 	space := false
-	for _, r := range s {
+	for len(s) > 0 {
+		r, size := rune(s[0]), 1
+		if r >= utf8.RuneSelf {
+			r, size = utf8.DecodeRuneInString(string(s[:min(len(s), utf8.UTFMax)]))
+		}
+		s = s[size:]
 		switch {
 		case ' ' < r && r <= '~':
 		case unicode.IsSpace(r):

@@ -55,7 +55,7 @@ type Submission struct {
 	Draft *Draft
 
 	// Identity, if not empty, takes the place of the sender and the data in detecting a resend. It is for
-	// messages that are composed anew for each attempt, and must not come from a client.
+	// messages that are composed again for each attempt, and must not come from a client.
 	Identity string
 }
 

@@ -48,7 +48,7 @@ func (c setCalendarShare) apply(s *State) (any, error) {
 	case s.calendars.count >= maxShares:
 		return covey.Errorf(covey.Limit, "the limit of %d calendar shares has been reached", maxShares), nil
 	}
-	if !exists || c.Edit && !old.Edit { // whoever holds the delegate's invitation would gain access
+	if !exists || c.Edit && !old.Edit { // anyone with the delegate's invitation would gain access
 		if err := s.db.deleteInvitation(c.Delegate); err != nil {
 			return nil, err
 		}

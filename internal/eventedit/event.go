@@ -1,7 +1,7 @@
 // Package eventedit changes calendar events the way a form does. It reads the fields of one occurrence,
 // and writes back only those that differ, so every other line of the object stays as its client wrote it.
 //
-// It does no I/O and no scheduling. Whoever stores the result raises SEQUENCE and notifies the guests.
+// It does no I/O and no scheduling. The caller that stores the result raises SEQUENCE and notifies the guests.
 package eventedit
 
 import (

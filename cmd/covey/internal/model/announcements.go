@@ -83,7 +83,7 @@ func (a announcement) expectNotice(to ...participant) {
 	}
 }
 
-// deliver routes the mail to people, whoever has their addresses now.
+// deliver routes the mail to people, even if their addresses were reused.
 func (a announcement) deliver(to ...participant) {
 	r := &route{w: a.w}
 	for _, p := range to {

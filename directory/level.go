@@ -121,3 +121,6 @@ const LevelRoutes = feature.LevelRoutes
 
 // LevelCollections adds calendars and address books.
 const LevelCollections = feature.LevelCollections
+
+// LevelDomainSettings stores each setting of a domain in its own row (directory command version 20).
+const LevelDomainSettings = feature.LevelDomainSettings

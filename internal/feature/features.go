@@ -113,4 +113,6 @@ var (
 	BritishDates   = Feature{level: LevelRoutes, name: "this date format"}
 
 	Collections = Feature{level: LevelCollections, name: "calendars and address books"}
+
+	DomainSettings = Feature{level: LevelDomainSettings, name: "the newest settings of domains, routes and accounts"}
 )

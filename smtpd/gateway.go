@@ -58,6 +58,7 @@ func (s *session) relayedClient(table *routing.Table, start []byte) (client neti
 		_, listed := table.ForRelay(a)
 		return listed
 	})
+	s.tx.untraced = origin == received.Origin{}
 	helo, _ = parseHello(origin.Helo)
 	isRelay := func(a netip.Addr) bool { return a == relay }
 	switch {

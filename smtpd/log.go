@@ -59,7 +59,7 @@ func (s *session) logMessage(code int, outcomes []error, err error) {
 		attrs = append(attrs, slog.Int("resent", r))
 	}
 	if tx.verdict != nil {
-		attrs = append(attrs, slog.String("verdict", tx.verdict.String()))
+		attrs = append(attrs, slog.String("verdict", tx.describeVerdict()))
 	}
 	if err != nil {
 		attrs = append(attrs, slog.Any("err", err))

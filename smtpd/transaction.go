@@ -28,6 +28,7 @@ type transaction struct {
 	id        string
 	started   time.Time
 	route     *routing.Route       // the route that lists the client, or nil
+	untraced  bool                 // the Received fields of a relay do not show its client
 	spoofed   bool                 // unauthenticated, but the sender has a local address
 	holdUntil time.Time            // scheduled delivery time; zero means immediately
 	receipt   delivery.Receipt     // set after delivery

@@ -54,3 +54,11 @@ func (s *session) check(start []byte, data io.Reader) (io.Reader, verdictFunc) {
 		return tx.verdict, err
 	}
 }
+
+// describeVerdict returns the verdict for the mail log, from which covey trace shows it.
+func (tx *transaction) describeVerdict() string {
+	if tx.untraced {
+		return tx.verdict.String() + "; client unknown: a Received field could not be read, or is missing"
+	}
+	return tx.verdict.String()
+}

@@ -43,6 +43,22 @@ var localLayout = regexp.MustCompile(`^(?:` + strings.Join([]string{
 	`from \S+ (?:\(helo=\S+\) )?by \S+ with local[ -]`,   // Exim
 }, "|") + `)`)
 
+// handoverLayout matches the fields for a step between two programs on a host. No message starts with such
+// a step, so only a field below it can show where the message came from.
+var handoverLayout = regexp.MustCompile(`^(?:` + strings.Join([]string{
+	`from \S+ by \S+ (?:\(Dovecot\) )?with LMTP\b`,
+	`from \S+ by \S+ with spam-scanned\b`, // Exim
+	`(?:from \S+ )?by \S+ \(amavis[\w-]*, unix socket\)`,
+	`by simscan\b`,
+	`by \S+ \([^()]+\) id [^\s;]+(?:;|$| for )`, // forwarding by a Postfix with its own mail_name
+}, "|") + `)`)
+
+func isHandover(value string) bool {
+	ambiguous := strings.Count(value, " by ") > 1        // the first may be part of a HELO name
+	submitted := strings.Contains(value, " (Covey) id ") // by a user, who may have written the fields below
+	return !ambiguous && !submitted && handoverLayout.MatchString(value)
+}
+
 var (
 	comment       = regexp.MustCompile(`\((?:[^()]|\([^()]*\))*\)`)
 	afterLogin    = regexp.MustCompile(`(?i)^(?:(?:E|UTF8)SMTPS?A|mapi);?$`) // RFC 3848, and Exchange
@@ -64,16 +80,23 @@ type Origin struct {
 // wrote the rest. Loopback counts as listed, because a relay's content filter connects from there.
 // The header may be truncated.
 func Find(header []byte, listed func(netip.Addr) bool) Origin {
-	hops, complete := networkHops(header)
-	for i, value := range hops {
+	values, complete := receivedValues(header)
+	for i, value := range values {
+		if localLayout.MatchString(value) {
+			continue
+		}
+		below := values[i+1:]
 		o := parse(value)
 		if !o.Client.IsValid() {
+			if len(below) > 0 && isHandover(value) {
+				continue
+			}
 			return Origin{}
 		}
 		if o.Client.IsLoopback() || listed(o.Client) {
 			continue
 		}
-		earlier := hops[i+1:]
+		earlier := slices.DeleteFunc(below, localLayout.MatchString)
 		if len(earlier) > 0 { // a server that logs in to pass on a message is not its author
 			o.ViaCovey = strings.Contains(earlier[0], " (Covey) with ") && !loggedIn(earlier[0])
 			return o
@@ -84,22 +107,18 @@ func Find(header []byte, listed func(netip.Addr) bool) Origin {
 	return Origin{Internal: complete}
 }
 
-// networkHops returns the values of the Received fields, without the steps within a host. They are complete
-// if the relay wrote a field at all, and the header reaches the author's fields, which follow the relay's.
-func networkHops(header []byte) (hops []string, complete bool) {
-	traced := false
+// receivedValues returns the values of the Received fields. They are complete if the relay wrote a field
+// at all, and the header reaches the author's fields, which follow the relay's.
+func receivedValues(header []byte) (values []string, complete bool) {
 	for name, field := range rawheader.Fields(header) {
 		switch strings.ToLower(name) {
 		case "from", "to", "cc":
-			complete = traced
+			complete = len(values) > 0
 		case "received":
-			traced = true
-			if value := rawheader.Value(field); !localLayout.MatchString(value) {
-				hops = append(hops, value)
-			}
+			values = append(values, rawheader.Value(field))
 		}
 	}
-	return hops, complete
+	return values, complete
 }
 
 func parse(value string) Origin {

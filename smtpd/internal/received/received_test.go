@@ -78,3 +78,83 @@ func FuzzFind(f *testing.F) {
 		}
 	})
 }
+
+func find(fields ...string) Origin {
+	header := "Received: " + strings.Join(fields, "\r\nReceived: ") + "\r\nFrom: a@a.test\r\n\r\n"
+	return Find([]byte(header), relays.Contains)
+}
+
+const (
+	outsider = "from h (unknown [192.0.2.1]) by gw (Postfix) with ESMTP id 1"
+	login    = "from h (unknown [192.0.2.1]) by gw (Postfix) with ESMTPSA id 1"
+	pickup   = "by gw (Postfix, from userid 5000) id 2"
+	loopback = "from localhost (localhost [127.0.0.1]) by gw (Postfix) with ESMTP id 3"
+)
+
+var handovers = []string{
+	"from old.example.org\r\n\tby old.example.org with LMTP\r\n\tid AbC+/1\r\n\t(envelope-from <a@a.test>)\r\n\tfor <b@a.test>; Mon, 2 Mar 2026",
+	"from old.example.org by old.example.org (Dovecot) with LMTP id 1",
+	"from Debian-exim by gw with spam-scanned (Exim 4.96)\r\n (envelope-from <a@a.test>) id 1",
+	"by localhost (amavisd-new, unix socket) id 1",
+	"from gw by localhost (amavis, unix socket) with LMTP id 1",
+	"by simscan 1.4.0 ppid: 1, pid: 2, t: 0.3s\r\n scanners: none",
+	"by gw (Example Mail)\r\n\tid 4F2A; Mon, 2 Mar 2026",
+}
+
+func TestHandoverIsSkippedOnlyToReachAKnownField(t *testing.T) {
+	t.Parallel()
+	plain := Origin{Client: client, Helo: "h"}
+	for _, step := range handovers {
+		for name, tc := range map[string]struct {
+			fields []string
+			want   Origin
+		}{
+			"outsider":             {[]string{pickup, step, outsider}, plain},
+			"several steps":        {[]string{step, step, loopback, step, outsider}, plain},
+			"forged login":         {[]string{step, outsider, step, login}, plain},
+			"login":                {[]string{pickup, step, login}, Origin{Client: client, Helo: "h", Internal: true}},
+			"passed on by a login": {[]string{login, step, pickup}, plain},
+			"cron":                 {[]string{pickup, step, pickup}, Origin{Internal: true}},
+			"webmail":              {[]string{pickup, step, loopback}, Origin{Internal: true}},
+			"alone":                {[]string{step}, Origin{}},
+			"last after pickup":    {[]string{pickup, step, step}, Origin{}},
+			"last after loopback":  {[]string{step, loopback, step}, Origin{}},
+		} {
+			if got := find(tc.fields...); got != tc.want {
+				t.Errorf("%s with %q: got %+v, want %+v", name, step, got, tc.want)
+			}
+		}
+	}
+}
+
+func TestHiddenClientAboveForgedFields(t *testing.T) {
+	t.Parallel()
+	for _, hidden := range []string{
+		"by gw (Postfix) with ESMTP id 1",
+		"by gw (Example Mail) with ESMTPSA id 1",
+		"by gw (Example Mail) id 1 with ESMTP",
+		"by node (Covey) id 1; Mon, 2 Mar 2026",
+		"by gw with LMTP id 1",
+		"from h by gw with ESMTP id 1",
+		"from h by gw with esmtp (Exim 4.96) id 1",
+		"from h by x with LMTP id 1 by gw with ESMTP id 1", // a HELO name with spaces
+		"by localhost (amavisd-new, port 10024) with ESMTP id 1",
+	} {
+		for _, step := range handovers {
+			for _, forged := range []string{outsider, login, pickup, loopback} {
+				if got := find(step, hidden, step, forged); got != (Origin{}) {
+					t.Errorf("%q above %q and %q: %+v", hidden, step, forged, got)
+				}
+			}
+		}
+	}
+}
+
+func TestHandoverOverTheNetworkNamesItsClient(t *testing.T) {
+	t.Parallel()
+	for _, field := range []string{"from h ([192.0.2.1]) by gw with LMTP id 1", "from [192.0.2.1] by gw with spam-scanned (Exim 4.96)"} {
+		if got := find(field, pickup); got.Client != client || got.Internal {
+			t.Errorf("%q: %+v", field, got)
+		}
+	}
+}

@@ -82,7 +82,7 @@ func TestCalendarSharesAtTheirLimits(t *testing.T) {
 	loaded := newLocal(t, 2, Level)
 	loaded.load(l.pages(func(page int) { l.must(removeCalendarShare{want[page]}) }))
 	for name, s := range map[string]*State{"snapshot": replica, "dump": loaded.state} {
-		if !slices.Equal(s.calendars.all(), want) || s.texts[colleaguesText] == "" || len(s.texts) > maxTexts {
+		if !slices.Equal(s.calendars.all(), want) || !s.domains["a.example"].settings.Colleagues || len(s.texts) > maxTexts {
 			t.Errorf("%s: %d shares and %d texts", name, s.calendars.count, len(s.texts))
 		}
 	}

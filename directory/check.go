@@ -85,6 +85,9 @@ func (s *State) checkTables(report func(format string, args ...any)) error {
 	if err := (calendarStore{s}).check(report); err != nil {
 		return err
 	}
+	if err := (domainStore{s}).check(report); err != nil {
+		return err
+	}
 	return s.checkCluster(report)
 }
 

@@ -6,15 +6,18 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
 // colleaguesText names the text with an item "<DOMAIN>" for each domain whose users are colleagues.
+// See domainTexts.
 const colleaguesText = "colleague-domains"
 
 // ColleaguesSetting reports whether a domain is set to treat its users as colleagues.
 func (c Calendars) ColleaguesSetting(domain string) bool {
+	if d, active := (domainStore{c.s.state}).lookup(domain); active {
+		return d.Colleagues
+	}
 	return strings.Contains(c.s.Text(colleaguesText), "<"+domain+">")
 }
 
@@ -64,7 +67,7 @@ type SetColleagues struct {
 
 func (SetColleagues) format() commandFormat { return commandFormat{version19, typeSetColleagues} }
 
-func (SetColleagues) changes() dumpChange { return dumpChange{headOnly: true} }
+func (SetColleagues) changes() dumpChange { return dumpChange{} }
 
 func (c SetColleagues) encode(b []byte) []byte {
 	return wire.AppendBool(wire.AppendBytes(b, c.Domain), c.On)
@@ -77,6 +80,9 @@ func readSetColleagues(r *wire.Reader) SetColleagues {
 func (c SetColleagues) apply(s *State) (any, error) {
 	if _, ok := s.domains[c.Domain]; !ok {
 		return errNoSuchDomain(c.Domain), nil
+	}
+	if rows := (domainStore{s}); rows.active() {
+		return nil, rows.update(c.Domain, func(d *DomainSettings) { d.Colleagues = c.On })
 	}
 	item := "<" + c.Domain + ">"
 	before, after, on := strings.Cut(s.texts[colleaguesText], item)
@@ -91,13 +97,4 @@ func (c SetColleagues) apply(s *State) (any, error) {
 		return covey.Errorf(covey.Limit, "too many domains have the colleagues setting"), nil
 	}
 	return SetText{Name: colleaguesText, Value: list}.apply(s)
-}
-
-// dropColleagues forgets the setting of a domain that is being removed.
-func dropColleagues(s *State, domain string) error {
-	if !feature.Collections.On(s.meta.level) { // older replicas would keep a setting that came from a backup
-		return nil
-	}
-	_, err := SetColleagues{Domain: domain}.apply(s)
-	return err
 }

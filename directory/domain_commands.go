@@ -74,13 +74,7 @@ func (c RemoveDomain) apply(s *State) (any, error) {
 	if err := s.dropFromGrants(c.Name); err != nil {
 		return nil, err
 	}
-	if _, err := (RequireTwoFactor{Domain: c.Name}).apply(s); err != nil {
-		return nil, err
-	}
-	if err := dropColleagues(s, c.Name); err != nil {
-		return nil, err
-	}
-	if err := dropLanguage(s, c.Name); err != nil {
+	if err := (domainStore{s}).removeDomain(c.Name); err != nil {
 		return nil, err
 	}
 	s.viewMu.Lock()

@@ -65,11 +65,14 @@ func (a DumpedAddress) Address() covey.Address { return covey.Address(a) }
 // String returns the address, or @domain for a catch-all.
 func (a DumpedAddress) String() string { return aliasName(a.Address()) }
 
-// A DumpedDomain is a domain with its DKIM keys.
+// A DumpedDomain is a domain with its DKIM keys and settings.
 type DumpedDomain struct {
 	Name    string      `json:"name"`
 	Created time.Time   `json:"created"`
 	Keys    []DumpedKey `json:"keys,omitempty"`
+
+	// Settings is zero below LevelDomainSettings, where DumpHead.Texts holds the settings.
+	Settings DomainSettings `json:"settings,omitzero"`
 }
 
 // A DumpedKey is a DKIM key; see Key.

@@ -55,7 +55,7 @@ func (c LoadPage) apply(s *State) (any, error) {
 		})
 		s.changed |= SettingsChanged
 	}
-	if rejection, err := loadEach(c.Domains, s.loadDomain); rejection != nil || err != nil {
+	if rejection, err := (domainStore{s}).loadDomains(c.Domains); rejection != nil || err != nil {
 		return rejection, err
 	}
 	if rejection, err := loadEach(c.Accounts, s.loadAccount); rejection != nil || err != nil {
@@ -168,6 +168,7 @@ func splitPage(d *Dump) (list []Command) {
 	for _, part := range splitList(d.Domains, appendDumpedDomain) {
 		list = append(list, LoadPage{Dump{Domains: part}})
 	}
+	list = append(list, settingsPages(d.Domains)...)
 	for _, part := range splitList(d.Accounts, appendDumpedAccount) {
 		list = append(list, LoadPage{Dump{Accounts: part}})
 	}
@@ -314,9 +315,6 @@ func loadEach[T any](list []T, load func(T) (any, error)) (any, error) {
 }
 
 func (s *State) loadDomain(d DumpedDomain) (any, error) {
-	if _, ok := s.domains[d.Name]; ok {
-		return nil, nil
-	}
 	if rejection, err := (AddDomain{Name: d.Name, Time: d.Created}).apply(s); rejection != nil || err != nil {
 		return rejection, err
 	}

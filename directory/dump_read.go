@@ -93,6 +93,7 @@ func (s *State) beginDump() (*dumper, *DumpHead, error) {
 			head.Texts[name] = []byte(value)
 		}
 	}
+	domainStore{s}.omitConverted(head)
 	d := &dumper{
 		state: s, db: s.db, endAccount: m.nextAccount, shares: s.shares.all(), domainNames: make(map[int64]string, len(s.domains)),
 		oldKeys: make(map[int64][]DumpedKey), oldAccounts: make(map[covey.AccountID]*DumpedAccount), oldAliases: make(map[aliasKey]*DumpedAlias),
@@ -145,7 +146,7 @@ func (d *dumper) readDomains(page *Dump) (more bool, err error) {
 				return false, err
 			}
 		}
-		page.Domains = append(page.Domains, DumpedDomain{Name: next.name, Created: next.created, Keys: keys})
+		page.Domains = append(page.Domains, DumpedDomain{Name: next.name, Created: next.created, Keys: keys, Settings: next.settings})
 	}
 	return len(d.domains) > 0, nil
 }

@@ -31,6 +31,7 @@ const (
 	version17 = 17 // invitations and lists
 	version18 = 18 // exceptions to lists of everyone
 	version19 = 19 // routes, accounts on the old server, the languages of domains, colleagues and calendar shares
+	version20 = 20 // the settings of domains in rows
 
 	newestVersion = byte(len(versionFeatures) - 1)
 )
@@ -55,6 +56,7 @@ var versionFeatures = [...]feature.Feature{
 	version17: feature.Invitations,
 	version18: feature.ListExceptions,
 	version19: feature.Routes,
+	version20: feature.DomainSettings,
 }
 
 // Command types. They are stored in the log, so a combination of version and type is never reassigned.
@@ -139,6 +141,8 @@ const (
 	typeSetCalendarShare    = 147
 	typeRemoveCalendarShare = 148
 	typeLoadCalendarShares  = 149
+	typeSetSendLimits       = 150
+	typeLoadDomainSettings  = 151
 )
 
 // A commandFormat is the first two bytes of an encoded command.
@@ -242,6 +246,8 @@ var decoders = map[commandFormat]decoder{
 	{version19, typeSetCalendarShare}:    decoderOf(readSetCalendarShare),
 	{version19, typeRemoveCalendarShare}: decoderOf(readRemoveCalendarShare),
 	{version19, typeLoadCalendarShares}:  decoderOf(readLoadCalendarShares),
+	{version20, typeSetSendLimits}:       decoderOf(readSetSendLimits),
+	{version20, typeLoadDomainSettings}:  decoderOf(readLoadDomainSettings),
 }
 
 // Encode returns the form in which c is replicated and logged.

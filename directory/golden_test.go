@@ -47,6 +47,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-route.golden":     routeSamples(),
 		"commands-language.golden":  languageSamples(),
 		"commands-calendar.golden":  calendarSamples(),
+		"commands-domain.golden":    domainSamples(),
 		"commands-control.golden":   {SetAuthenticator{Account: 1, Authenticator: Authenticator{accountControl, "n", []byte("v")}}},
 	} {
 		var got strings.Builder

@@ -12,6 +12,7 @@ import (
 
 const (
 	// languagesText names the text with an item "<DOMAIN TAG>" for each domain whose language is not English.
+	// See domainTexts.
 	languagesText = "domain-languages"
 
 	maxLanguageTag = 35 // bytes; RFC 5646 section 4.4.1
@@ -25,6 +26,9 @@ func (s *Service) Languages() DomainLanguages { return DomainLanguages{s} }
 
 // Of returns the BCP 47 tag of a domain's language, or "" for English.
 func (l DomainLanguages) Of(domain string) string {
+	if d, active := (domainStore{l.s.state}).lookup(domain); active {
+		return d.Language
+	}
 	return languageIn(l.s.Text(languagesText), domain)
 }
 
@@ -62,7 +66,7 @@ type setLanguage struct{ Domain, Tag string }
 
 func (setLanguage) format() commandFormat { return commandFormat{version19, typeSetLanguage} }
 
-func (setLanguage) changes() dumpChange { return dumpChange{headOnly: true} }
+func (setLanguage) changes() dumpChange { return dumpChange{} }
 
 func (c setLanguage) encode(b []byte) []byte {
 	return wire.AppendBytes(wire.AppendBytes(b, c.Domain), c.Tag)
@@ -75,6 +79,9 @@ func readSetLanguage(r *wire.Reader) setLanguage {
 func (c setLanguage) apply(s *State) (any, error) {
 	if _, ok := s.domains[c.Domain]; !ok {
 		return errNoSuchDomain(c.Domain), nil
+	}
+	if rows := (domainStore{s}); rows.active() {
+		return nil, rows.update(c.Domain, func(d *DomainSettings) { d.Language = c.Tag })
 	}
 	list := s.texts[languagesText]
 	old := languageIn(list, c.Domain)
@@ -89,13 +96,4 @@ func (c setLanguage) apply(s *State) (any, error) {
 		return covey.Errorf(covey.Limit, "too many domains have their own language"), nil
 	}
 	return SetText{Name: languagesText, Value: list}.apply(s)
-}
-
-// dropLanguage forgets the language of a domain that is being removed.
-func dropLanguage(s *State, domain string) error {
-	if !feature.DomainLanguage.On(s.meta.level) { // older replicas would keep a language that came from a backup
-		return nil
-	}
-	_, err := setLanguage{Domain: domain}.apply(s)
-	return err
 }

@@ -122,5 +122,5 @@ const LevelRoutes = feature.LevelRoutes
 // LevelCollections adds calendars and address books.
 const LevelCollections = feature.LevelCollections
 
-// LevelDomainSettings stores each setting of a domain in its own row (directory command version 20).
+// LevelDomainSettings stores the settings of each domain in a row of their own (directory command version 20).
 const LevelDomainSettings = feature.LevelDomainSettings

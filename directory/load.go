@@ -157,6 +157,9 @@ func (db *database) loadDomains() (map[string]domain, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := db.loadSettings(domains); err != nil {
+		return nil, err
+	}
 	return domains, db.loadKeys(domains)
 }
 

@@ -3,8 +3,6 @@ package directory
 import (
 	"context"
 	"encoding/json"
-	"maps"
-	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
@@ -13,7 +11,7 @@ import (
 // Where SendLimits are stored, as JSON.
 const (
 	textSendLimits       = "send-limits"        // not set in an upgraded cluster, which leaves all limits off
-	textDomainSendLimits = "domain-send-limits" // a domainLimits for each domain
+	textDomainSendLimits = "domain-send-limits" // a domainLimits for each domain; see domainTexts
 	sendLimitsName       = "send-limits"        // an account's control
 )
 
@@ -83,45 +81,20 @@ func (s *Service) ClusterSendLimits() (l SendLimits, decided bool) {
 	return decodeSendLimits([]byte(text), SendLimits{}), text != ""
 }
 
-// UpdateClusterSendLimits applies fn to the cluster's limits and stores them.
+// UpdateClusterSendLimits applies fn to the cluster's limits and stores them. After a concurrent
+// change, it calls fn again.
 func (s *Service) UpdateClusterSendLimits(ctx context.Context, fn func(*SendLimits)) error {
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
-	l, _ := s.ClusterSendLimits()
-	fn(&l)
-	if l == (SendLimits{}) && !feature.SendLimits.On(s.Level()) { // nothing changes
-		return nil
-	}
-	if err := s.checkSendLimits(l); err != nil {
-		return err
-	}
-	return s.SetText(ctx, textSendLimits, string(l.encode()))
-}
-
-// domainLimits applies only to the domain that was created at the given time, and not to a later one of
-// the same name.
-type domainLimits struct {
-	SendLimits
-	Created time.Time `json:"created"`
-}
-
-func (s *Service) domainSendLimits() map[string]domainLimits {
-	all := make(map[string]domainLimits)
-	if text := s.Text(textDomainSendLimits); text != "" {
-		_ = json.Unmarshal([]byte(text), &all) // if it is unreadable, the cluster's limits apply
-	}
-	maps.DeleteFunc(all, func(name string, d domainLimits) bool { return !d.Created.Equal(s.DomainCreated(name)) })
-	return all
+	return sharedLimits{s}.update(ctx, "", fn)
 }
 
 // SendLimitsOf returns the limits that are set for an account, its domain or the cluster.
 func (s *Service) SendLimitsOf(a Account) SendLimits {
 	value, _ := s.state.control(a.ID, sendLimitsName) // after an error, the account is held anyway
 	l := decodeSendLimits(value, inheritAll())
-	if d, ok := s.domainSendLimits()[a.Address.Domain]; ok {
-		l = l.Or(d.SendLimits)
-	}
+	l = l.Or(sharedLimits{s}.ofDomain(a.Address.Domain))
 	cluster, _ := s.ClusterSendLimits()
 	return l.Or(cluster)
 }
@@ -129,10 +102,7 @@ func (s *Service) SendLimitsOf(a Account) SendLimits {
 // SendLimitOverrides returns the limits of the domains and accounts that have their own, by domain name
 // or address.
 func (s *Service) SendLimitOverrides() map[string]SendLimits {
-	all := make(map[string]SendLimits)
-	for name, d := range s.domainSendLimits() {
-		all[name] = d.SendLimits
-	}
+	all := sharedLimits{s}.byDomain()
 	for _, id := range s.state.controlled(sendLimitsName) {
 		if c, err := s.state.cachedCredentials(id); err == nil && c.controlValue(sendLimitsName) != nil {
 			all[c.Address.String()] = decodeSendLimits(c.controlValue(sendLimitsName), inheritAll())
@@ -159,29 +129,15 @@ func (s *Service) UpdateAccountSendLimits(ctx context.Context, id covey.AccountI
 	})
 }
 
-// UpdateDomainSendLimits applies fn to the limits for each account in a domain and stores them.
+// UpdateDomainSendLimits applies fn to the limits for each account in a domain and stores them. After a
+// concurrent change, it calls fn again.
 func (s *Service) UpdateDomainSendLimits(ctx context.Context, domain string, fn func(*SendLimits)) error {
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
-	domain, all := s.DomainName(domain), s.domainSendLimits()
-	d, ok := all[domain]
-	if !ok {
-		d = domainLimits{inheritAll(), s.DomainCreated(domain)}
-	}
+	domain = s.DomainName(domain)
 	if !s.Local(domain) {
 		return covey.Errorf(covey.NotFound, "unknown domain %.255s", domain)
 	}
-	fn(&d.SendLimits)
-	if err := s.checkSendLimits(d.SendLimits); err != nil {
-		return err
-	}
-	if all[domain] = d; d.SendLimits == inheritAll() {
-		delete(all, domain)
-	}
-	b, _ := json.Marshal(all) // cannot fail
-	if len(b) > MaxText {
-		return covey.Errorf(covey.Limit, "%w", covey.Bound("too many domains have their own sending limits"))
-	}
-	return s.SetText(ctx, textDomainSendLimits, string(b))
+	return sharedLimits{s}.update(ctx, domain, fn)
 }

@@ -201,6 +201,12 @@ func (c SetLevel) apply(s *State) (any, error) {
 			return errNodeTooOld(n.ID, n.Level, c.Level), nil
 		}
 	}
+	// The rows come first, because readers switch to them as soon as they see the level.
+	if rows := (domainStore{s}); !rows.active() && feature.DomainSettings.On(c.Level) {
+		if err := rows.convert(nil, s.texts); err != nil {
+			return nil, err
+		}
+	}
 	wasBinding := s.bindsReferences()
 	if c.Level > s.meta.level {
 		s.updateMeta(func(m *meta) { m.level = c.Level })

@@ -166,6 +166,7 @@ type domain struct {
 	accounts int64
 	aliases  int64
 	keys     []Key // in order of activation; copy-on-write
+	settings DomainSettings
 }
 
 // A row is the directory's data for one address: an account, an alias, or nothing.

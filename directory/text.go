@@ -48,7 +48,7 @@ type SetText struct {
 
 func (SetText) format() commandFormat { return commandFormat{version5, typeSetText} }
 
-func (SetText) changes() dumpChange { return dumpChange{headOnly: true} }
+func (c SetText) changes() dumpChange { return dumpChange{headOnly: !isDomainText(c.Name)} }
 
 func (c SetText) encode(b []byte) []byte {
 	return wire.AppendBytes(wire.AppendBytes(b, c.Name), c.Value)
@@ -65,6 +65,9 @@ func (c SetText) apply(s *State) (any, error) {
 	if strings.HasPrefix(c.Name, calendarPrefix) {
 		return covey.Errorf(covey.Invalid, "the name %q is reserved for a calendar share", c.Name), nil
 	}
+	if strings.HasPrefix(c.Name, domainPrefix) {
+		return covey.Errorf(covey.Invalid, "the name %q is reserved for the settings of a domain", c.Name), nil
+	}
 	if _, ok := s.texts[c.Name]; !ok && len(s.texts) >= maxTexts && c.Value != "" {
 		return covey.Errorf(covey.Limit, "the limit of %d configuration texts has been reached", maxTexts), nil
 	}
@@ -72,6 +75,11 @@ func (c SetText) apply(s *State) (any, error) {
 	next[c.Name] = c.Value
 	if c.Value == "" {
 		delete(next, c.Name)
+	}
+	if rows := (domainStore{s}); rows.active() && isDomainText(c.Name) {
+		if err := rows.convert(s.texts, next); err != nil {
+			return nil, err
+		}
 	}
 	s.viewMu.Lock()
 	s.texts = next
@@ -85,7 +93,9 @@ func (c SetText) apply(s *State) (any, error) {
 
 func (db *database) loadTexts() (map[string]string, error) {
 	texts := make(map[string]string)
-	err := db.query("SELECT name, value FROM text WHERE name NOT GLOB '"+routePrefix+"*' AND name NOT GLOB '"+calendarPrefix+"*'", nil, func(q *sqlite.Stmt) error {
+	const query = "SELECT name, value FROM text WHERE name NOT GLOB '" + routePrefix + "*'" +
+		" AND name NOT GLOB '" + calendarPrefix + "*' AND name NOT GLOB '" + domainPrefix + "*'"
+	err := db.query(query, nil, func(q *sqlite.Stmt) error {
 		texts[q.ColumnText(0)] = q.ColumnText(1)
 		return nil
 	})

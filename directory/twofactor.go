@@ -9,11 +9,13 @@ import (
 )
 
 // twoFactorText names the text that lists who must use two-factor authentication. Each item, a
-// domain or allAdmins, is enclosed in angle brackets.
+// domain or allAdmins, is enclosed in angle brackets. For its domains, see domainTexts.
 const twoFactorText = "two-factor"
 
 // allAdmins stands for the accounts that have a role. It is not a valid domain.
 const allAdmins = "*"
+
+const allAdminsItem = "<" + allAdmins + ">"
 
 // RequireTwoFactor sets whether the accounts of a domain, or with "*" the accounts that have a role,
 // must use two-factor authentication.
@@ -38,13 +40,17 @@ func (c RequireTwoFactor) apply(s *State) (any, error) {
 	if _, ok := s.domains[c.Domain]; !ok && c.Domain != allAdmins {
 		return errNoSuchDomain(c.Domain), nil
 	}
+	rows := domainStore{s}
+	if rows.active() && c.Domain != allAdmins {
+		return nil, rows.update(c.Domain, func(d *DomainSettings) { d.TwoFactor = c.Required })
+	}
 	item := "<" + c.Domain + ">"
 	list := strings.Replace(s.texts[twoFactorText], item, "", 1)
 	if c.Required {
 		list += item
 	}
 	switch {
-	case len(list) > MaxText:
+	case len(list) > MaxText && !rows.active(): // converted domains are not dumped, so they do not count
 		return covey.Errorf(covey.Limit, "too many domains require two-factor authentication"), nil
 	case list == s.texts[twoFactorText]:
 		return nil, nil
@@ -67,6 +73,9 @@ func (s *Service) RequireTwoFactor(ctx context.Context, c RequireTwoFactor) erro
 
 // DomainRequiresTwoFactor reports whether a domain's accounts must use two-factor authentication.
 func (s *Service) DomainRequiresTwoFactor(domain string) bool {
+	if d, active := (domainStore{s.state}).lookup(domain); active && domain != allAdmins {
+		return d.TwoFactor
+	}
 	list := s.Text(twoFactorText)
 	return list != "" && strings.Contains(list, "<"+domain+">")
 }

@@ -120,6 +120,7 @@ type fixture struct {
 	accounts int
 	id       covey.ClusterID
 	parents  []directory.Ancestor
+	domains  []directory.DumpedDomain
 	cluster  *mailboxtest.Cluster
 	direct   *transfer.Client // bypasses beforeCall
 	history  []applied
@@ -177,9 +178,12 @@ func (f *fixture) account(id covey.AccountID) transfer.Account {
 func address(id covey.AccountID) string { return fmt.Sprintf("user%d@example.org", id) }
 
 func (f *fixture) dump(_ context.Context, fn func(*directory.Dump) error) error {
-	head := &directory.DumpHead{Cluster: f.id.String(), Shards: uint32(f.shards), Version: fmt.Sprint(f.accounts), Secrets: [][]byte{[]byte("cluster secret")}}
+	head := &directory.DumpHead{Cluster: f.id.String(), Shards: uint32(f.shards), Version: fmt.Sprint(f.accounts + len(f.domains)), Secrets: [][]byte{[]byte("cluster secret")}}
 	head.Ancestors = f.parents
 	err := fn(&directory.Dump{Head: head})
+	if err == nil && f.domains != nil {
+		err = fn(&directory.Dump{Domains: f.domains})
+	}
 	for first := 1; first <= f.accounts && err == nil; first += 256 {
 		var page directory.Dump
 		for id := covey.AccountID(first); int(id) <= min(f.accounts, first+255); id++ {

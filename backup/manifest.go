@@ -22,6 +22,10 @@ const (
 
 	// collectionsVersion has the same layout. It stops older versions, which would take collections for folders.
 	collectionsVersion = 2
+
+	// domainSettingsVersion has the same layout, and may have collections. It stops older versions, which
+	// would restore domains without their settings, such as required two-factor authentication.
+	domainSettingsVersion = 3
 )
 
 // Info describes a complete run.
@@ -53,7 +57,8 @@ type manifest struct {
 	directory  ref      // a list of chunks: the other pages of the directory
 	shards     []ref    // the shardIndex of shard i+1
 
-	collections bool // this run, or one that it builds on, has a calendar or address book
+	collections    bool // this run, or one that it builds on, has a calendar or address book
+	domainSettings bool // a page of the directory has a domain with settings
 
 	object   string
 	degraded bool // one of the two copies in the object is corrupt
@@ -74,9 +79,12 @@ func (m *manifest) counters() []*int64 {
 
 func (m *manifest) encode() []byte {
 	var e listEncoder
-	if m.collections {
+	switch {
+	case m.domainSettings:
+		e.uint(domainSettingsVersion)
+	case m.collections:
 		e.uint(collectionsVersion)
-	} else {
+	default:
 		e.uint(manifestVersion)
 	}
 	e.string(m.repository)
@@ -101,10 +109,10 @@ func (m *manifest) encode() []byte {
 func decodeManifest(b []byte) (*manifest, error) {
 	d := newListDecoder(b)
 	v := d.Uint()
-	if v != manifestVersion && v != collectionsVersion {
+	if v < manifestVersion || v > domainSettingsVersion {
 		return nil, covey.Errorf(covey.Invalid, "it has format %d, which needs a newer version of Covey", v)
 	}
-	m := &manifest{repository: d.String(), collections: v == collectionsVersion}
+	m := &manifest{repository: d.String(), collections: v >= collectionsVersion, domainSettings: v == domainSettingsVersion}
 	copy(m.Cluster[:], d.Raw(len(m.Cluster)))
 	m.Finished = time.UnixMicro(d.Int()).UTC()
 	for _, n := range m.counters() {

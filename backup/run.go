@@ -199,6 +199,9 @@ func (b *run) copyDirectory(ctx context.Context) error {
 				return errors.Join(err, errors.New("invalid directory dump"))
 			}
 			b.manifest.Accounts += int64(len(page.Accounts))
+			if slices.ContainsFunc(page.Domains, hasSettings) {
+				b.manifest.domainSettings = true
+			}
 			return pages.add(ctx, data)
 		}
 		if err := b.watchMoves(ctx, int(page.Head.Shards)); err != nil {
@@ -216,6 +219,7 @@ func (b *run) copyDirectory(ctx context.Context) error {
 		}
 		if head, err := base.dumpHead(); err == nil && head.Version != "" && head.Version == page.Head.Version && head.Cluster == page.Head.Cluster {
 			b.manifest.Accounts = base.Accounts
+			b.manifest.domainSettings = base.domainSettings
 			return errUnchanged
 		}
 		return nil
@@ -245,6 +249,8 @@ func (b *run) copyDirectory(ctx context.Context) error {
 	b.manifest.directory, err = b.lists.add(ctx, encodeChunks(pages.chunks))
 	return err
 }
+
+func hasSettings(d directory.DumpedDomain) bool { return d.Settings != directory.DomainSettings{} }
 
 func isTransient(err error) bool {
 	return errors.Is(err, covey.Unavailable) || errors.Is(err, covey.Unknown)

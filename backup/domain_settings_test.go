@@ -1,0 +1,24 @@
+package backup
+
+import (
+	"testing"
+
+	"github.com/covey-mail/covey/directory"
+)
+
+func TestDomainSettingsRaiseTheManifestVersion(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 2, 2)
+	expect := func(when string, want byte) {
+		got := must(f.repo.getManifest(f.ctx, runsPrefix+f.run().ID)).encode()[0]
+		if got != want {
+			t.Errorf("%s: version %d, want %d", when, got, want)
+		}
+	}
+	f.domains = []directory.DumpedDomain{{Name: "example.org"}}
+	expect("with the defaults", 1)
+	f.domains = append(f.domains, directory.DumpedDomain{Name: "example.net", Settings: directory.DomainSettings{TwoFactor: true}})
+	expect("with a setting", 3)
+	expect("without a change", 3)
+	f.expectIntact()
+}

@@ -57,6 +57,7 @@ func addMailRoute(v *request) error {
 		Via: v.field("via"), TLS: v.field("tls"), CA: v.field("ca"), User: v.field("user"),
 		Clients: strings.Fields(strings.ReplaceAll(v.field("clients"), ",", " ")),
 		Account: v.field("account"), To: v.field("to"), Domain: v.field("domain"),
+		MatchEnvelope: v.field("match_envelope") != "", SpamHeader: v.field("spam_header") != "",
 	}
 	change, err := call(v, ops.RouteAdd, req)
 	if err != nil {

@@ -75,5 +75,6 @@ var ruleLabels = map[inbound.Reason]string{
 	inbound.ReasonFilter:         "Built-in filter",
 	inbound.ReasonRspamd:         "Rspamd",
 	inbound.ReasonUpstream:       "Marked by a trusted server",
+	inbound.ReasonGateway:        "Marked by a gateway or old server",
 	inbound.ReasonExempt:         "Exception to DMARC",
 }

@@ -31,7 +31,7 @@ const (
 	version17 = 17 // invitations and lists
 	version18 = 18 // exceptions to lists of everyone
 	version19 = 19 // routes, accounts on the old server, the languages of domains, colleagues and calendar shares
-	version20 = 20 // the settings of domains in rows
+	version20 = 20 // the settings of domains in rows, and the options of routes
 
 	newestVersion = byte(len(versionFeatures) - 1)
 )
@@ -248,6 +248,8 @@ var decoders = map[commandFormat]decoder{
 	{version19, typeLoadCalendarShares}:  decoderOf(readLoadCalendarShares),
 	{version20, typeSetSendLimits}:       decoderOf(readSetSendLimits),
 	{version20, typeLoadDomainSettings}:  decoderOf(readLoadDomainSettings),
+	{version20, typeSetRoute}:            decoderOf(readSetRouteWithOptions),
+	{version20, typeLoadRoutes}:          decoderOf(readLoadRoutesWithOptions),
 }
 
 // Encode returns the form in which c is replicated and logged.

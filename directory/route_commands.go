@@ -11,19 +11,45 @@ import (
 type SetRoute struct {
 	Route   routing.Route
 	Replace bool
+
+	// Previous, if set, makes the command fail with Conflict unless the table still has exactly that route.
+	Previous *routing.Route
 }
 
-func (SetRoute) format() commandFormat { return commandFormat{version19, typeSetRoute} }
+func (c SetRoute) format() commandFormat {
+	if hasRouteOptions(c.Route) || c.Previous != nil {
+		return commandFormat{version20, typeSetRoute}
+	}
+	return commandFormat{version19, typeSetRoute}
+}
 
 func (SetRoute) changes() dumpChange { return dumpChange{} }
 
-func (c SetRoute) encode(b []byte) []byte { return wire.AppendBool(appendRoute(b, c.Route), c.Replace) }
+func (c SetRoute) encode(b []byte) []byte {
+	if c.format().version == version19 {
+		return wire.AppendBool(appendRoute(b, c.Route), c.Replace)
+	}
+	b = wire.AppendBool(appendRouteWithOptions(b, c.Route), c.Replace)
+	return appendOptional(b, c.Previous, appendRouteWithOptions)
+}
 
 func readSetRoute(r *wire.Reader) SetRoute { return SetRoute{Route: readRoute(r), Replace: r.Bool()} }
 
+func readSetRouteWithOptions(r *wire.Reader) SetRoute {
+	c := SetRoute{Route: readRouteWithOptions(r), Replace: r.Bool(), Previous: readOptional(r, readRouteWithOptions)}
+	if c.format().version != version20 {
+		r.Fail("the route fits an earlier version")
+	}
+	return c
+}
+
 func (c SetRoute) apply(s *State) (any, error) {
 	r := c.Route
-	if _, exists := s.routes.Load().Get(r.Kind, r.Match); exists && !c.Replace {
+	current, exists := s.routes.Load().Get(r.Kind, r.Match)
+	if c.Previous != nil && !equalRoutes(*c.Previous, current) {
+		return covey.Errorf(covey.Conflict, "route %s was changed concurrently; try again", r.Name()), nil
+	}
+	if exists && !c.Replace {
 		return covey.Errorf(covey.Exists, "route %s already exists; change it with `covey route add --replace`", r.Name()), nil
 	}
 	if rejection, err := bindRoute(s, &r); rejection != nil || err != nil {

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -28,6 +29,8 @@ type DumpedRoute struct {
 	AccountCreated int64           `json:"account_created,omitempty"`
 	Archive        DumpedAddress   `json:"archive,omitzero"`
 	Domain         string          `json:"domain,omitempty"`
+	MatchEnvelope  bool            `json:"match_envelope,omitempty"`
+	SpamHeader     bool            `json:"spam_header,omitempty"`
 }
 
 func dumpRoute(r routing.Route) DumpedRoute {
@@ -35,6 +38,7 @@ func dumpRoute(r routing.Route) DumpedRoute {
 		Kind: string(r.Kind), Match: r.Match, Clients: r.Clients, Domain: r.Domain,
 		Host: r.Hop.Host, Port: r.Hop.Port, TLS: string(r.Hop.TLS), CA: r.Hop.CA, User: r.Hop.User, Sealed: r.Hop.Password,
 		Account: r.Account, AccountCreated: r.AccountCreated, Archive: DumpedAddress(r.Archive),
+		MatchEnvelope: r.MatchEnvelope, SpamHeader: r.SpamHeader,
 	}
 }
 
@@ -43,6 +47,7 @@ func (d DumpedRoute) route() routing.Route {
 		Kind: routing.Kind(d.Kind), Match: d.Match, Clients: d.Clients, Domain: d.Domain,
 		Hop:     routing.Hop{Host: d.Host, Port: d.Port, TLS: routing.TLSMode(d.TLS), CA: d.CA, User: d.User, Password: d.Sealed},
 		Account: d.Account, AccountCreated: d.AccountCreated, Archive: d.Archive.Address(),
+		MatchEnvelope: d.MatchEnvelope, SpamHeader: d.SpamHeader,
 	}
 }
 
@@ -65,7 +70,7 @@ func routePages(dumped []DumpedRoute) (list []Command) {
 	for i, d := range dumped {
 		routes[i] = d.route()
 	}
-	for _, part := range splitList(routes, appendRoute) {
+	for _, part := range splitList(routes, appendRouteWithOptions) {
 		list = append(list, loadRoutes{part})
 	}
 	return list
@@ -74,14 +79,32 @@ func routePages(dumped []DumpedRoute) (list []Command) {
 // loadRoutes adds routes from a dump. Unlike SetRoute, it accepts those whose account has been removed.
 type loadRoutes struct{ Routes []routing.Route }
 
-func (loadRoutes) format() commandFormat { return commandFormat{version19, typeLoadRoutes} }
+func (c loadRoutes) format() commandFormat {
+	if slices.ContainsFunc(c.Routes, hasRouteOptions) {
+		return commandFormat{version20, typeLoadRoutes}
+	}
+	return commandFormat{version19, typeLoadRoutes}
+}
 
 func (loadRoutes) changes() dumpChange { return dumpChange{} }
 
-func (c loadRoutes) encode(b []byte) []byte { return wire.AppendList(b, c.Routes, appendRoute) }
+func (c loadRoutes) encode(b []byte) []byte {
+	if c.format().version == version19 {
+		return wire.AppendList(b, c.Routes, appendRoute)
+	}
+	return wire.AppendList(b, c.Routes, appendRouteWithOptions)
+}
 
 func readLoadRoutes(r *wire.Reader) loadRoutes {
 	return loadRoutes{readList(r, 14, maxLoadEntries, readRoute)}
+}
+
+func readLoadRoutesWithOptions(r *wire.Reader) loadRoutes {
+	c := loadRoutes{readList(r, 16, maxLoadEntries, readRouteWithOptions)}
+	if c.format().version != version20 {
+		r.Fail("the routes fit an earlier version")
+	}
+	return c
 }
 
 func (c loadRoutes) apply(s *State) (any, error) {

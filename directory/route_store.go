@@ -54,7 +54,7 @@ func (st routeStore) add(routes ...routing.Route) (any, error) {
 // publish writes the rows of the changed routes, and makes next the current table.
 func (st routeStore) publish(next *routing.Table, changed []routing.Route) error {
 	for _, r := range changed {
-		if err := st.s.db.exec("REPLACE INTO text VALUES (?, ?)", routePrefix+r.Name(), appendRoute(nil, r)); err != nil {
+		if err := st.s.db.exec("REPLACE INTO text VALUES (?, ?)", routePrefix+r.Name(), routeRow(r)); err != nil {
 			return err
 		}
 	}
@@ -130,7 +130,7 @@ func (db *database) loadRoutes() (*routing.Table, error) {
 	var routes []routing.Route
 	err := db.query("SELECT value FROM text WHERE name GLOB '"+routePrefix+"*'", nil, func(q *sqlite.Stmt) error {
 		r := wire.NewReader(columnBytes(q, 0))
-		routes = append(routes, readRoute(r))
+		routes = append(routes, readRouteRow(r))
 		return r.End()
 	})
 	if err != nil || routes == nil {
@@ -140,10 +140,44 @@ func (db *database) loadRoutes() (*routing.Table, error) {
 }
 
 func equalRoutes(a, b routing.Route) bool {
-	return bytes.Equal(appendRoute(nil, a), appendRoute(nil, b))
+	return bytes.Equal(routeRow(a), routeRow(b))
 }
 
-// appendRoute encodes a route for a command or a row.
+func hasRouteOptions(r routing.Route) bool { return r.MatchEnvelope || r.SpamHeader }
+
+// routeRow encodes a route for its row. The options follow only if one is set, so that nodes without
+// feature.RouteOptions write the same rows and can read ours.
+func routeRow(r routing.Route) []byte {
+	if hasRouteOptions(r) {
+		return appendRouteWithOptions(nil, r)
+	}
+	return appendRoute(nil, r)
+}
+
+func readRouteRow(r *wire.Reader) routing.Route {
+	route := readRoute(r)
+	if r.Len() > 0 {
+		readRouteOptions(r, &route)
+	}
+	return route
+}
+
+func appendRouteWithOptions(b []byte, r routing.Route) []byte {
+	return wire.AppendBool(wire.AppendBool(appendRoute(b, r), r.MatchEnvelope), r.SpamHeader)
+}
+
+func readRouteWithOptions(r *wire.Reader) routing.Route {
+	route := readRoute(r)
+	readRouteOptions(r, &route)
+	return route
+}
+
+func readRouteOptions(r *wire.Reader, route *routing.Route) {
+	route.MatchEnvelope = r.Bool()
+	route.SpamHeader = r.Bool()
+}
+
+// appendRoute encodes a route without MatchEnvelope and SpamHeader.
 func appendRoute(b []byte, r routing.Route) []byte {
 	b = wire.AppendBytes(wire.AppendBytes(b, string(r.Kind)), r.Match)
 	b = wire.AppendUint(wire.AppendBytes(b, r.Hop.Host), uint64(r.Hop.Port))

@@ -39,9 +39,11 @@ func routeWithAllFields() routing.Route {
 
 func routeSamples() []Command {
 	return []Command{
-		SetRoute{routeWithAllFields(), true}, RemoveRoute{routing.Sender, "m"}, loadRoutes{[]routing.Route{{}}},
+		SetRoute{Route: routeWithAllFields(), Replace: true}, RemoveRoute{routing.Sender, "m"}, loadRoutes{[]routing.Route{{}}},
 		resealRoutes{[]resealedPassword{{"a", "b"}}}, SetOnOldServer{300, true},
 		AddAccounts{Accounts: []NewAccount{{Address: routeOwner}}, Time: testTime, OnOldServer: true},
+		SetRoute{Route: routing.Route{MatchEnvelope: true}}, SetRoute{Replace: true, Previous: &routing.Route{SpamHeader: true}},
+		loadRoutes{[]routing.Route{{}, {SpamHeader: true}}},
 	}
 }
 
@@ -56,10 +58,10 @@ func withRoutes(t *testing.T, external bool) local {
 	}
 	for _, r := range []routing.Route{
 		{Kind: routing.Recipient, Match: "Remote.example.", Hop: sampleHop},
-		{Kind: routing.Sender, Match: "bücher.example", Hop: sampleHop},
+		{Kind: routing.Sender, Match: "bücher.example", Hop: sampleHop, MatchEnvelope: true},
 		{Kind: routing.Split, Match: "xn--bcher-kva.example", Hop: sampleHop, Clients: sampleClients},
 		{Kind: routing.Device, Match: "192.0.2.1", Account: 1},
-		{Kind: routing.Gateway, Match: "40.92.0.0/14"},
+		{Kind: routing.Gateway, Match: "40.92.0.0/14", SpamHeader: true},
 		{Kind: routing.Journal, Match: "bücher.example", Archive: covey.Address{Local: "Owner", Domain: "A.example"}},
 		{Kind: routing.Hostname, Match: "mail.example", Domain: "bücher.example"},
 	} {
@@ -87,6 +89,8 @@ func TestRejectedRouteChangesNothing(t *testing.T) {
 		{SetRoute{Route: routing.Route{Kind: routing.Device, Match: "192.0.2.2/32", Account: 2}}, covey.NotFound},
 		{SetRoute{Route: routing.Route{Kind: routing.Journal, Match: "a.example", Archive: covey.Address{Local: "x", Domain: "a.example"}}}, covey.NotFound},
 		{loadRoutes{[]routing.Route{{Kind: routing.Device, Match: "192.0.2.2/32", Account: 2}}}, covey.Corrupt},
+		{SetRoute{Route: routing.Route{Kind: routing.Sender, Match: "a.example", Hop: sampleHop, SpamHeader: true}}, covey.Invalid},
+		{SetRoute{Route: routing.Route{Kind: routing.Recipient, Match: "b.example", Hop: sampleHop, MatchEnvelope: true}}, covey.Invalid},
 		{RemoveRoute{routing.Sender, "a.example"}, covey.NotFound},
 		{AddDomain{"remote.example", testTime}, covey.Denied},
 		{SetText{"route:gateway 40.92.0.0/14", "x"}, covey.Invalid},
@@ -95,7 +99,7 @@ func TestRejectedRouteChangesNothing(t *testing.T) {
 			t.Errorf("%+v: got %v, want %v and no change", tc.c, err, tc.want)
 		}
 	}
-	err := l.RouteEditor().Set(dryrun.With(t.Context()), SetRoute{before.All()[0], true})
+	err := l.RouteEditor().Set(dryrun.With(t.Context()), SetRoute{Route: before.All()[0], Replace: true})
 	if !errors.Is(err, dryrun.ErrUnchanged) || l.Routes() != before {
 		t.Errorf("dry run: %v", err)
 	}
@@ -204,7 +208,7 @@ func TestResealKeepsNewerRoutePassword(t *testing.T) {
 	changed := l.Routes().Of(routing.Sender)[0]
 	changed.Hop.Password = "newer"
 	err := l.RouteEditor().Reseal(t.Context(), func(string) string {
-		l.must(SetRoute{changed, true})
+		l.must(SetRoute{Route: changed, Replace: true})
 		return "resealed"
 	})
 	got := []string{l.Routes().Of(routing.Sender)[0].Hop.Password, l.Routes().Of(routing.Split)[0].Hop.Password}
@@ -261,5 +265,32 @@ func TestOnlyNewAccountsStartOnOldServer(t *testing.T) {
 	}
 	if l.account(1).Migrating || !l.account(2).Migrating || !l.account(2).OnOldServer {
 		t.Errorf("existing account %+v, new account %+v", l.account(1), l.account(2))
+	}
+}
+
+func TestRouteIsReplacedOnlyIfUnchanged(t *testing.T) {
+	t.Parallel()
+	l := withRoutes(t, false)
+	read := l.Routes().Of(routing.Split)[0]
+	first, second := read, read
+	first.SpamHeader = true
+	second.Hop.Port++
+	l.must(SetRoute{Route: first, Replace: true, Previous: &read})
+	err := l.submit(t.Context(), SetRoute{Route: second, Replace: true, Previous: &read})
+	if got := l.Routes().Of(routing.Split)[0]; !errors.Is(err, covey.Conflict) || !got.SpamHeader {
+		t.Errorf("after a change: %+v, %v", got, err)
+	}
+	l.must(RemoveRoute{read.Kind, read.Match})
+	err = l.submit(t.Context(), SetRoute{Route: second, Replace: true, Previous: &first})
+	if !errors.Is(err, covey.Conflict) || l.Routes().Has(routing.Split) {
+		t.Errorf("after a removal: %v", err)
+	}
+}
+
+func TestRouteRowWithoutOptionsKeepsItsEncoding(t *testing.T) {
+	t.Parallel()
+	row := routeRow(routeWithAllFields())
+	if command := fmt.Sprintf(" 138c%x01\n", row); !strings.Contains(readGolden(t, "commands-route.golden"), command) {
+		t.Errorf("row %x differs from the route in a command of version 19", row)
 	}
 }

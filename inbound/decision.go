@@ -26,6 +26,7 @@ const (
 	ReasonFilter         Reason = "filter"          // the built-in filter's score
 	ReasonRspamd         Reason = "rspamd"          // rspamd's action
 	ReasonUpstream       Reason = "upstream"        // spam: a header from a trusted MTA
+	ReasonGateway        Reason = "gateway"         // spam: a header from a relay whose mail is also checked
 	ReasonExempt         Reason = "exempt"          // an exception to DMARC applies, and nothing else says spam
 	ReasonNone           Reason = "none"            // no rule matched
 )

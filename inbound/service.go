@@ -67,6 +67,7 @@ type Transaction struct {
 	scans    []Scan
 	cancel   context.CancelFunc
 	verdict  Verdict
+	spamFlag string // the field with which a gateway marked the message, or ""
 	source   io.Reader
 	stripper *stripper // nil until Read, and for a message without a header
 	err      error     // from Envelope.Reserve
@@ -92,6 +93,10 @@ type Data struct {
 	Reserve     func(n int64) error // see Envelope.Reserve; required
 	LocalSender bool                // see Verdict.LocalSender
 	NoHeader    bool                // the message is all body, so nothing is removed from it
+
+	// GatewayHeader is the start of the message if the fields that Service.Upstream reads count in
+	// addition to the checks.
+	GatewayHeader []byte
 }
 
 // Read returns the message to store: d.Source without the header fields that claim to be ours.
@@ -111,6 +116,7 @@ func (t *Transaction) Read(d Data) io.Reader {
 		}
 		return scanReader{t}
 	}
+	t.spamFlag = findSpamFlag(d.GatewayHeader)
 	t.stripper = newStripper(scanReader{t}, t.verdict.AuthservID, t.s.cfg.Hostname)
 	return t.stripper
 }
@@ -152,6 +158,9 @@ func (t *Transaction) Finish(ctx context.Context) (*Verdict, error) {
 	cfg.Metrics.Seconds.Observe(time.Since(started).Seconds())
 	if t.stripper != nil && t.stripper.removed > 0 {
 		cfg.Metrics.Removed.Add(float64(t.stripper.removed))
+	}
+	if t.spamFlag != "" && !t.verdict.Content.Spam {
+		t.verdict.Content = Content{Source: ReasonGateway, Spam: true, Detail: t.spamFlag}
 	}
 	cfg.Metrics.count(&t.verdict)
 	if d := t.verdict.DMARC; cfg.RejectDMARC && d.Result == Fail && d.Policy == PolicyReject && !t.mayBeExempt() {

@@ -11,17 +11,26 @@ import "bytes"
 //
 // Any such field counts, so a sender gains nothing by adding one that says No.
 func (s *Service) Upstream(start []byte) *Verdict {
+	name := findSpamFlag(start)
+	if name == "" {
+		return nil
+	}
+	v := &Verdict{Content: Content{Source: ReasonUpstream, Spam: true, Detail: name}}
+	s.cfg.Metrics.count(v)
+	return v
+}
+
+// findSpamFlag returns the name of a field that marks the message as spam, or "".
+func findSpamFlag(start []byte) string {
 	for len(start) > 0 && start[0] != '\r' {
 		if start[0]|0x20 == 'x' {
 			if name := spamFlag(start); name != "" {
-				v := &Verdict{Content: Content{Source: ReasonUpstream, Spam: true, Detail: name}}
-				s.cfg.Metrics.count(v)
-				return v
+				return name
 			}
 		}
 		_, start, _ = bytes.Cut(start, []byte("\n"))
 	}
-	return nil
+	return ""
 }
 
 // spamFlag returns the name of the header's first field if that field marks the message as spam.

@@ -122,8 +122,8 @@ type IPRev struct {
 
 // Content is the opinion of a spam filter.
 type Content struct {
-	// Source is ReasonFilter, ReasonRspamd or ReasonUpstream. It is empty if no filter has an
-	// opinion, for example because the built-in filter has not learned enough yet.
+	// Source is ReasonFilter, ReasonRspamd, ReasonUpstream or ReasonGateway. It is empty if no filter
+	// has an opinion, for example because the built-in filter has not learned enough yet.
 	Source Reason
 	Spam   bool
 	Score  float64 // 0 to 1 for the built-in filter; otherwise on the scanner's own scale

@@ -12,4 +12,8 @@ func TestConsoleRoutes(t *testing.T) {
 	const remove = "/routes/remove?kind=recipient&match=far.test"
 	u.post(remove).expect(200, "Remove the route recipient far.test?")
 	u.post(remove, "confirmed", "yes").expect(200, "no routes yet")
+	u.get("/routes?kind=gateway").expect(200, `name="spam_header"`, "!match_envelope")
+	u.post("/routes?kind=gateway", "match", "192.0.2.2", "spam_header", "on").expect(200, "spam header counts")
+	u.get("/routes?kind=sender").expect(200, `name="match_envelope"`, "!spam_header")
+	u.post("/routes?kind=sender", "match", "example.org", "via", "192.0.2.1", "match_envelope", "on").expect(200, "matches the envelope")
 }

@@ -69,7 +69,7 @@ func (c *Config) routeOf(table *routing.Table, m *storage.OutgoingMessage, to *s
 			route, found = table.ForDomain(routing.Split, a.Address.Domain)
 		}
 	case !staysLocal(*to) && !c.Local(to.Domain):
-		route, found = table.Outbound(c.senderDomain(m, to), to.Domain)
+		route, found = table.Outbound(c.senderDomain(table, m, to), to.Domain)
 	}
 	if !found {
 		return ""
@@ -77,12 +77,14 @@ func (c *Config) routeOf(table *routing.Table, m *storage.OutgoingMessage, to *s
 	return keyOf(route)
 }
 
-// senderDomain returns the domain of the account or alias that sends or forwards a message. It is empty
-// for bounces and journal reports.
-func (c *Config) senderDomain(m *storage.OutgoingMessage, to *storage.OutgoingRecipient) string {
+// senderDomain returns the domain of the account or alias that sends or forwards a message, unless a
+// route matches the envelope sender of a submission. It is empty for bounces and journal reports.
+func (c *Config) senderDomain(table *routing.Table, m *storage.OutgoingMessage, to *storage.OutgoingRecipient) string {
 	id, address := m.Account, m.Sender
 	if to.Forwarded() {
 		id, address = to.Forward.Account, to.Forward.Via
+	} else if r, ok := table.ForEnvelope(parseStoredAddress(address).Domain, c.Routes.AliasOf); ok {
+		return r.Match
 	}
 	if id != 0 {
 		if a, err := c.Routes.Account(context.Background(), id); err == nil {

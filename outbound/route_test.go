@@ -124,3 +124,41 @@ func TestDeferredReportBlamesTheArchivesRoute(t *testing.T) {
 		t.Errorf("got %v", failing)
 	}
 }
+
+func TestSenderRouteMatchesTheEnvelope(t *testing.T) {
+	t.Parallel()
+	matching := func(domain string) routing.Route {
+		r := via(routing.Sender, domain, "127.0.0.2")
+		r.MatchEnvelope = true
+		return r
+	}
+	table := routing.NewTable(matching("brand.test"), matching("own.test"), matching("xn--bcher-kva.test"),
+		via(routing.Sender, "example.org", "127.0.0.3"), via(routing.Sender, "plain.test", "127.0.0.4"), via(routing.Recipient, "far.test", "127.0.0.5"))
+	cfg := &Config{Local: func(string) bool { return false }}
+	new(testRoutes).configure(cfg)
+	cfg.Routes.AliasOf = func(domain string) string {
+		return map[string]string{"alias.test": "brand.test", "own.test": "brand.test"}[domain]
+	}
+	remote := storage.Addressee{Domain: "example.net"}
+	forward := storage.Addressee{Domain: "example.net", Forward: storage.Forward{Via: "old@example.org", Account: unmoved}}
+	for _, tc := range []struct {
+		sender string
+		to     storage.Addressee
+		want   string
+	}{
+		{"bob@Brand.test", remote, "sender brand.test"},
+		{"bob@alias.test", remote, "sender brand.test"},
+		{"bob@own.test", remote, "sender own.test"},
+		{"bob@bücher.test", remote, "sender xn--bcher-kva.test"},
+		{"bob@plain.test", remote, "sender example.org"},
+		{"bob@unrouted.test", remote, "sender example.org"},
+		{"", remote, "sender example.org"},
+		{"unverified@brand.test", forward, "sender example.org"},
+		{"bob@brand.test", storage.Addressee{Domain: "far.test"}, "recipient far.test"},
+	} {
+		m := &storage.OutgoingMessage{Sender: tc.sender, Envelope: storage.Envelope{Account: unmoved}}
+		if got := cfg.routeOf(table, m, &storage.OutgoingRecipient{Addressee: tc.to}).name(); got != tc.want {
+			t.Errorf("from %q to %s: got %q, want %q", tc.sender, tc.to.Domain, got, tc.want)
+		}
+	}
+}

@@ -1,7 +1,6 @@
 package smtpd
 
 import (
-	"cmp"
 	"context"
 	"io"
 
@@ -33,11 +32,19 @@ type verdictFunc = func(context.Context) (*inbound.Verdict, error)
 // of data. It returns the message to store, and a nil function if there will be no verdict.
 func (s *session) check(start []byte, data io.Reader) (io.Reader, verdictFunc) {
 	tx := s.tx
+	readsSpamHeader := tx.route != nil && tx.route.SpamHeader
 	if tx.checks == nil {
 		if s.c.srv.svc.Inbound == nil || lacksHeader(start) {
 			return data, nil
 		}
-		if tx.verdict = cmp.Or(s.c.srv.svc.Inbound.Upstream(start), tx.verdict); tx.verdict == nil {
+		switch marked := s.c.srv.svc.Inbound.Upstream(start); {
+		case marked == nil:
+		case tx.verdict != nil && readsSpamHeader: // a colleague stays verified, or a restricted list would reject the message
+			tx.verdict.Content = marked.Content
+		default:
+			tx.verdict = marked
+		}
+		if tx.verdict == nil {
 			return data, nil
 		}
 		return data, func(context.Context) (*inbound.Verdict, error) { return tx.verdict, nil }
@@ -46,10 +53,13 @@ func (s *session) check(start []byte, data io.Reader) (io.Reader, verdictFunc) {
 	for i, r := range tx.rcpts.List {
 		to[i] = r.Address
 	}
-	data = tx.checks.Read(inbound.Data{
+	d := inbound.Data{
 		Source: data, Recipients: to, Reserve: s.c.admission.Extend, LocalSender: tx.spoofed, NoHeader: lacksHeader(start),
-	})
-	return data, func(ctx context.Context) (v *inbound.Verdict, err error) {
+	}
+	if readsSpamHeader {
+		d.GatewayHeader = start
+	}
+	return tx.checks.Read(d), func(ctx context.Context) (v *inbound.Verdict, err error) {
 		tx.verdict, err = tx.checks.Finish(ctx)
 		return tx.verdict, err
 	}

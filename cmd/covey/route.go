@@ -25,22 +25,27 @@ type routeKeyArgs struct {
 type routeAddCmd struct {
 	dataFlags
 	routeKeyArgs
-	Via          string   `help:"Server that gets the mail of a recipient, sender or split route. The default port is 25, or 587 with a login." placeholder:"HOST[:PORT]"`
-	TLS          string   `name:"tls" help:"Encryption: starttls (the default) or implicit (the default on port 465), which verify the certificate; or opportunistic or none, which allow no login." placeholder:"MODE"`
-	CAFile       string   `name:"ca-file" help:"Verify the server with the certificates in this PEM file." placeholder:"FILE"`
-	User         string   `help:"Log in to the server with this name." placeholder:"NAME"`
-	PasswordFile string   `help:"File with the password for --user, or - for standard input." placeholder:"FILE"`
-	Client       []string `help:"Address or network from which the old server of a split domain connects (default: the addresses of --via)." placeholder:"NETWORK"`
-	Account      string   `help:"Account that a device sends as." placeholder:"ADDRESS"`
-	To           string   `help:"Archive that gets a domain's journal." placeholder:"ADDRESS"`
-	Domain       string   `help:"Domain whose users connect to the host name." placeholder:"NAME"`
-	Replace      bool     `help:"Replace the route if it exists. Give all its options again."`
+	Via           string   `help:"Server that gets the mail of a recipient, sender or split route. The default port is 25, or 587 with a login." placeholder:"HOST[:PORT]"`
+	TLS           string   `name:"tls" help:"Encryption: starttls (the default) or implicit (the default on port 465), which verify the certificate; or opportunistic or none, which allow no login." placeholder:"MODE"`
+	CAFile        string   `name:"ca-file" help:"Verify the server with the certificates in this PEM file." placeholder:"FILE"`
+	User          string   `help:"Log in to the server with this name." placeholder:"NAME"`
+	PasswordFile  string   `help:"File with the password for --user, or - for standard input." placeholder:"FILE"`
+	Client        []string `help:"Address or network from which the old server of a split domain connects (default: the addresses of --via)." placeholder:"NETWORK"`
+	Account       string   `help:"Account that a device sends as." placeholder:"ADDRESS"`
+	To            string   `help:"Archive that gets a domain's journal." placeholder:"ADDRESS"`
+	Domain        string   `help:"Domain whose users connect to the host name." placeholder:"NAME"`
+	MatchEnvelope bool     `help:"Also use a sender route when an account in another domain has an envelope sender in this one, such as an alias."`
+	SpamHeader    bool     `help:"File mail in Junk if the gateway or old server has marked it as spam, as with X-Spam-Flag: YES."`
+	Replace       bool     `help:"Replace the route if it exists. Give all its options again."`
 }
 
 func (c *routeAddCmd) Run(ctx context.Context, io stdio) (err error) {
 	req := admin.RouteRequest{Replace: c.Replace}
 	req.RouteKey = admin.RouteKey(c.routeKeyArgs)
-	req.RouteOptions = admin.RouteOptions{Via: c.Via, TLS: c.TLS, User: c.User, Clients: c.Client, Account: c.Account, To: c.To, Domain: c.Domain}
+	req.RouteOptions = admin.RouteOptions{
+		Via: c.Via, TLS: c.TLS, User: c.User, Clients: c.Client, Account: c.Account, To: c.To, Domain: c.Domain,
+		MatchEnvelope: c.MatchEnvelope, SpamHeader: c.SpamHeader,
+	}
 	if req.CA, err = readRouteFile(io, c.CAFile); err != nil {
 		return err
 	}

@@ -114,5 +114,6 @@ var (
 
 	Collections = Feature{level: LevelCollections, name: "calendars and address books"}
 
+	RouteOptions   = Feature{level: LevelDomainSettings, name: "the match-envelope and spam-header options of routes"}
 	DomainSettings = Feature{level: LevelDomainSettings, name: "the newest settings of domains, routes and accounts"}
 )

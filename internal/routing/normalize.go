@@ -121,6 +121,14 @@ func normalizeAddress(a covey.Address) (covey.Address, error) {
 	return covey.ParseAddress(a.String())
 }
 
+// DefaultTLS returns the TLS mode of a hop that names none.
+func DefaultTLS(port uint16) TLSMode {
+	if port == 465 {
+		return ImplicitTLS
+	}
+	return StartTLS
+}
+
 func normalizeHop(h Hop) (Hop, error) {
 	host := withoutBrackets(h.Host)
 	addr, err := netip.ParseAddr(host)
@@ -129,10 +137,7 @@ func normalizeHop(h Hop) (Hop, error) {
 	} else if h.Host, err = normalizeName(host); err != nil {
 		return h, err
 	}
-	if h.TLS == "" && h.Port == 465 {
-		h.TLS = ImplicitTLS
-	}
-	h.TLS = cmp.Or(TLSMode(strings.ToLower(string(h.TLS))), StartTLS)
+	h.TLS = cmp.Or(TLSMode(strings.ToLower(string(h.TLS))), DefaultTLS(h.Port))
 	switch {
 	case h.Port != 0:
 	case h.TLS == ImplicitTLS:

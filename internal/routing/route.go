@@ -63,6 +63,9 @@ type Route struct {
 	// AccountCreated is the Unix time at which Account was created, because an ID alone may repeat after
 	// a restore. The directory sets it.
 	AccountCreated int64
+
+	MatchEnvelope bool // for Sender: it also applies to other domains' accounts whose envelope sender is in Match
+	SpamHeader    bool // for Gateway and Split: the server's spam fields count in addition to our checks
 }
 
 // LostAccount replaces a route's Account when that ID may have passed to someone else. No account has it.

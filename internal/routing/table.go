@@ -115,8 +115,28 @@ func (t *Table) Outbound(senderDomain, recipientDomain string) (Route, bool) {
 	return t.ForDomain(Sender, senderDomain)
 }
 
-// ForRelay returns a gateway or split route whose server connects from addr.
+// ForEnvelope returns the sender route that matches the domain of an authorized envelope sender, or else the
+// domain of which that is an alias. It takes precedence over the route of the account's domain.
+func (t *Table) ForEnvelope(domain string, aliasOf func(string) string) (Route, bool) {
+	if domain == "" || !t.Has(Sender) {
+		return Route{}, false
+	}
+	for _, name := range [...]string{domain, aliasOf(domain)} {
+		if r, _ := t.ForDomain(Sender, name); r.MatchEnvelope {
+			return r, true
+		}
+	}
+	return Route{}, false
+}
+
+// ForRelay returns a gateway or split route whose server connects from addr. If split routes share a server,
+// one with SpamHeader wins, because a message has one verdict for the recipients in all domains.
 func (t *Table) ForRelay(addr netip.Addr) (Route, bool) {
+	for _, r := range t.Of(Split) {
+		if r.SpamHeader && r.HasClient(addr) {
+			return r, true
+		}
+	}
 	for _, r := range t.Of(Split) {
 		if r.HasClient(addr) {
 			return r, true

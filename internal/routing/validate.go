@@ -55,6 +55,8 @@ func (r Route) Validate() error {
 		{"an account", r.Account != 0, r.Kind == Device, r.Kind == Journal},
 		{"an archive address", !r.Archive.IsZero(), r.Kind == Journal, false},
 		{"a domain", r.Domain != "", r.Kind == Hostname, false},
+		{"the match-envelope option", r.MatchEnvelope, false, r.Kind == Sender},
+		{"the spam-header option", r.SpamHeader, false, r.Kind == Gateway || r.Kind == Split},
 	} {
 		if field.required && !field.set {
 			return invalid("a %s route needs %s", r.Kind, field.name)

@@ -29,6 +29,9 @@ type RouteOptions struct {
 	Account string   `json:"account,omitempty"` // of a device; empty if it has been removed
 	To      string   `json:"to,omitempty"`      // the archive of a journal
 	Domain  string   `json:"domain,omitempty"`  // that a host name belongs to
+
+	MatchEnvelope bool `json:"match_envelope,omitempty"` // a sender route also matches the envelope sender's domain
+	SpamHeader    bool `json:"spam_header,omitempty"`    // the spam header of a gateway or an old server counts
 }
 
 // Summary describes the options in one line.
@@ -44,6 +47,12 @@ func (o RouteOptions) Summary() string {
 	}
 	if o.CA != "" {
 		parts = append(parts, "private CA")
+	}
+	if o.MatchEnvelope {
+		parts = append(parts, "matches the envelope sender")
+	}
+	if o.SpamHeader {
+		parts = append(parts, "spam header counts")
 	}
 	return strings.Join(parts, ", ")
 }

@@ -2,6 +2,7 @@ package setupfile
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/covey-mail/covey"
@@ -21,7 +22,35 @@ func RouteText(name string, content []byte) (string, error) {
 	return text, nil
 }
 
-func (s Source) readRoute(t *table) Field[admin.RouteRequest] {
+// A Route is a [[route]] table.
+type Route struct {
+	admin.RouteRequest
+
+	// Cleared lists the keys that the file sets to "" or false. The omitted keys are not sent instead,
+	// because an older node rejects a request with an unknown field.
+	Cleared []string `json:",omitempty"`
+}
+
+// Omitted returns the keys that keep their values if the route exists.
+func (r Route) Omitted() []string {
+	return slices.DeleteFunc(emptyRouteKeys(r.RouteRequest), func(key string) bool { return slices.Contains(r.Cleared, key) })
+}
+
+func emptyRouteKeys(r admin.RouteRequest) (keys []string) {
+	for key, empty := range map[string]bool{
+		"via": r.Via == "", "tls": r.TLS == "", "ca_file": r.CA == "", "user": r.User == "", "password_file": r.Password == "",
+		"clients": len(r.Clients) == 0, "account": r.Account == "", "to": r.To == "", "domain": r.Domain == "",
+		"match_envelope": !r.MatchEnvelope, "spam_header": !r.SpamHeader,
+	} {
+		if empty {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+func (s Source) readRoute(t *table) Field[Route] {
 	t.require("kind")
 	t.require("match")
 	anyText := fromString(func(s string) (string, error) { return s, nil })
@@ -36,14 +65,21 @@ func (s Source) readRoute(t *table) Field[admin.RouteRequest] {
 		Account: field(t, "account", validString(covey.ParseAddress)).Value,
 		To:      field(t, "to", validString(covey.ParseAddress)).Value,
 		Domain:  field(t, "domain", anyText).Value,
+
+		MatchEnvelope: field(t, "match_envelope", boolean).Value,
+		SpamHeader:    field(t, "spam_header", boolean).Value,
 	}
 	for _, client := range list(t, "clients", anyText) {
 		r.Clients = append(r.Clients, client.Value)
 	}
-	return Field[admin.RouteRequest]{r, match.Line}
+	cleared := slices.DeleteFunc(emptyRouteKeys(r), func(key string) bool { return !t.has(key) })
+	return Field[Route]{Route{r, cleared}, match.Line}
 }
 
 func (s Source) readRouteFile(name string) (string, error) {
+	if name == "" { // removes the stored value
+		return "", nil
+	}
 	path, err := s.path(name)
 	if err != nil {
 		return "", err

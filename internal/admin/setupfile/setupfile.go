@@ -25,7 +25,7 @@ type Document struct {
 	Domains  []Domain
 	Accounts []Account
 	Aliases  []Alias
-	Routes   []Field[admin.RouteRequest] `json:",omitempty"`
+	Routes   []Field[Route] `json:",omitempty"`
 	Backup   *Backup
 }
 

@@ -66,6 +66,9 @@ func (c *Checker) Records(ctx context.Context, r admin.DNSRequest) (a admin.DNSA
 	if route, ok := routes.ForDomain(routing.Sender, cmp.Or(c.cfg.Directory.AliasOf(r.Domain), r.Domain)); ok {
 		p.Smarthost = route.Hop.Host
 	}
+	if route, ok := routes.ForEnvelope(r.Domain, c.cfg.Directory.AliasOf); ok {
+		p.Smarthost = route.Hop.Host
+	}
 	if routes.Has(routing.Recipient) {
 		a.Notes = append(a.Notes, smarthostNote+"other servers for some recipients: if they pass it on to the Internet, add them to the SPF record")
 	}

@@ -24,6 +24,8 @@ type explanation struct {
 	node    Node
 	steps   []admin.RouteStep
 	domains []string // the hosted domains that send or receive the message
+
+	envelope covey.Address // the envelope sender, if an account sends the message and may use it
 }
 
 // Test explains where a message would go. It does not consider quotas, filters, spam or who may post to a list.
@@ -42,7 +44,7 @@ func (s *Service) Test(ctx context.Context, q admin.RouteQuery) (admin.RoutePath
 	case remote && sender.IsZero():
 		e.add(q.To, "", "rejected: only an account or a device may send to other domains")
 	case remote:
-		e.remote(sender.Domain, to, "sent")
+		e.remote(e.senderDomain(sender), to, "sent")
 		e.journals(sender.Domain)
 	case errors.Is(err, covey.NotFound):
 		e.add(q.To, "", "rejected: no such user")
@@ -73,6 +75,7 @@ func (e *explanation) sender(ctx context.Context, q admin.RouteQuery) (none cove
 	if q.Client == "" {
 		if owners, _ := e.dir.Owners(ctx, from); len(owners) > 0 {
 			e.add(q.From, "", "submitted by the account "+owners[0].Address.String())
+			e.envelope = from
 			return owners[0].Address, nil
 		}
 		e.add(q.From, "", "arrives from another server, because no account has this address")
@@ -88,14 +91,28 @@ func (e *explanation) sender(ctx context.Context, q admin.RouteQuery) (none cove
 			return none, covey.Errorf(covey.Invalid, "route %s rejects all mail: %v", r.Name(), err)
 		}
 		e.add(q.Client, r.Name(), "sends as "+c.Address.String()+", on the listener for devices")
+		if allowed, _ := e.dir.MaySendAs(ctx, c.ID, from); allowed {
+			e.envelope = from
+		}
 		return c.Address, nil
 	}
 	if r, ok := e.table.ForRelay(client); ok {
 		e.add(q.Client, r.Name(), "the sender checks use the client that this server saw")
+		if r.SpamHeader {
+			e.add(q.Client, r.Name(), "this server's spam header can send the message to Junk")
+		}
 	} else {
 		e.add(q.Client, "", "is neither a device nor a gateway")
 	}
 	return none, nil
+}
+
+// senderDomain returns the domain whose sender route applies to the message of an account.
+func (e *explanation) senderDomain(account covey.Address) string {
+	if r, ok := e.table.ForEnvelope(e.envelope.Domain, e.dir.AliasOf); ok {
+		return r.Match
+	}
+	return account.Domain
 }
 
 func (e *explanation) local(x directory.Expansion) {

@@ -43,7 +43,7 @@ func New(cfg Config) *Service {
 // Parse returns a request in the form in which it is stored, but without its password. A device's account
 // is not looked up, and is routing.LostAccount.
 func Parse(req admin.RouteRequest) (r routing.Route, err error) {
-	r = routing.Route{Kind: routing.Kind(req.Kind), Match: req.Match, Domain: req.Domain}
+	r = routing.Route{Kind: routing.Kind(req.Kind), Match: req.Match, Domain: req.Domain, MatchEnvelope: req.MatchEnvelope, SpamHeader: req.SpamHeader}
 	r.Hop = routing.Hop{Host: req.Via, TLS: routing.TLSMode(req.TLS), CA: req.CA, User: req.User}
 	if host, port, ok := hostport.Split(req.Via); ok && port > 0 {
 		r.Hop.Host, r.Hop.Port = host, uint16(port)
@@ -72,15 +72,12 @@ func Parse(req admin.RouteRequest) (r routing.Route, err error) {
 	return routing.Normalize(r)
 }
 
-// Unchanged reports whether the table already has the route of a request.
+// Unchanged reports whether the table already has the route of a request that Merge has completed.
 func Unchanged(ctx context.Context, dir *directory.Service, k *keys.Keeper, req admin.RouteRequest) bool {
 	want, err := resolve(ctx, dir, req)
 	have, exists := dir.Routes().Get(want.Kind, want.Match)
 	if err != nil || !exists {
 		return false
-	}
-	if len(want.Clients) == 0 {
-		want.Clients = have.Clients
 	}
 	if have.Account != 0 { // a local address has no case
 		want.Archive = want.Archive.Key()
@@ -105,7 +102,10 @@ func resolve(ctx context.Context, dir *directory.Service, req admin.RouteRequest
 }
 
 func describe(ctx context.Context, dir *directory.Service, r routing.Route) admin.Route {
-	o := admin.RouteOptions{TLS: string(r.Hop.TLS), CA: r.Hop.CA, User: r.Hop.User, To: r.Archive.String(), Domain: r.Domain}
+	o := admin.RouteOptions{
+		TLS: string(r.Hop.TLS), CA: r.Hop.CA, User: r.Hop.User, To: r.Archive.String(), Domain: r.Domain,
+		MatchEnvelope: r.MatchEnvelope, SpamHeader: r.SpamHeader,
+	}
 	if r.Hop.Host != "" {
 		o.Via = via(r.Hop)
 	}
@@ -130,9 +130,25 @@ func (s *Service) List(ctx context.Context) []admin.Route {
 	return list
 }
 
-// Add adds or replaces a route.
-func (s *Service) Add(ctx context.Context, req admin.RouteRequest) (change admin.RouteChange, _ error) {
-	if err := feature.Routes.Require(s.cfg.Directory.Level()); err != nil {
+// CheckLevel returns Unavailable if some nodes could not follow a route with these options.
+func CheckLevel(dir *directory.Service, o admin.RouteOptions) error {
+	if o.MatchEnvelope || o.SpamHeader {
+		return feature.RouteOptions.Require(dir.Level())
+	}
+	return feature.Routes.Require(dir.Level())
+}
+
+// Add adds or replaces a route. See also WithOmitted.
+func (s *Service) Add(ctx context.Context, req admin.RouteRequest) (admin.RouteChange, error) {
+	if omitted, ok := ctx.Value(omittedKey{}).([]string); ok {
+		return s.update(ctx, req, omitted)
+	}
+	return s.set(ctx, req, nil)
+}
+
+// set checks and stores a route. previous is as in directory.SetRoute.
+func (s *Service) set(ctx context.Context, req admin.RouteRequest, previous *routing.Route) (change admin.RouteChange, _ error) {
+	if err := CheckLevel(s.cfg.Directory, req.RouteOptions); err != nil {
 		return change, err
 	}
 	r, err := resolve(ctx, s.cfg.Directory, req)
@@ -158,7 +174,7 @@ func (s *Service) Add(ctx context.Context, req admin.RouteRequest) (change admin
 			return change, err
 		}
 	}
-	if err := s.cfg.Keys.SetRoute(ctx, directory.SetRoute{Route: r, Replace: req.Replace}, req.Password); err != nil {
+	if err := s.cfg.Keys.SetRoute(ctx, directory.SetRoute{Route: r, Replace: req.Replace, Previous: previous}, req.Password); err != nil {
 		return change, err
 	}
 	change.Route = describe(ctx, s.cfg.Directory, r)

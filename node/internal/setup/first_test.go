@@ -234,6 +234,9 @@ func TestChangesByHandAreKept(t *testing.T) {
 	nodetest.MustRun(t, n, ops.UserAdd, admin.UserRequest{Address: "removed@example.org", NoPassword: true})
 	nodetest.MustRun(t, n, ops.UserRemove, admin.Name{Name: "Removed@example.org"})
 	nodetest.MustRun(t, n, ops.ClusterSet, admin.Settings{Quota: new(int64(1000))})
+	gateway := admin.RouteKey{Kind: "gateway", Match: "192.0.2.1"}
+	nodetest.MustRun(t, n, ops.RouteAdd, admin.RouteRequest{Route: admin.Route{RouteKey: gateway}})
+	nodetest.MustRun(t, n, ops.RouteRemove, gateway)
 
 	f.write("setup.toml", valid+`[settings]
 quota = 2000
@@ -249,8 +252,14 @@ role = "read-only"
 [[alias]]
 address = "info@example.org"
 targets = ["removed@example.org"]
+[[route]]
+kind = "gateway"
+match = "192.0.2.1"
 `)
 	f.awaitApplied(n)
+	if routes := nodetest.MustRun(t, n, ops.RouteList, admin.Empty{}); len(routes) > 0 {
+		t.Errorf("the removed route is back: %v", routes)
+	}
 	f.wantAccounts(n, operator, "new@example.org read-only")
 	if quota := *nodetest.MustRun(t, n, ops.ClusterSet, admin.Settings{}).Quota; quota != 1000 {
 		t.Errorf("the quota is %d", quota)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -19,7 +20,7 @@ const firstCaller = "setup file"
 // A nil history is that of covey apply, which overrides earlier changes.
 type history struct {
 	accounts  map[string]bool // those that the set-up has created
-	byHand    map[string]bool // domains, accounts and aliases that anybody else has changed
+	byHand    map[string]bool // domains, accounts, aliases and routes that anybody else has changed
 	settings  map[string]bool // settings that anybody else has changed, by field
 	backupSet bool            // somebody else has changed the backup setting
 }
@@ -80,6 +81,10 @@ func (h *history) add(d *directory.Service, e directory.AuditEntry) {
 		for field := range request {
 			h.settings[field] = true
 		}
+	case e.Operation == admin.RouteAdd || e.Operation == admin.RouteRemove:
+		kind, match, _ := strings.Cut(e.Target, " ")
+		match, _ = routing.NormalizeMatch(routing.Kind(kind), match) // the operation has accepted it
+		h.byHand[admin.RouteKey{Kind: kind, Match: match}.Name()] = true
 	case strings.Contains(e.Target, "@"):
 		h.byHand[nameOf(canonical(d.DomainName, e.Target))] = true
 	case e.Operation == admin.DomainRemove || e.Operation == admin.DomainRequire || e.Operation == admin.DomainLanguage || e.Operation == admin.DomainColleagues:

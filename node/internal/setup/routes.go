@@ -6,17 +6,18 @@ import (
 
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/admin/setupfile"
-	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/control"
 	"github.com/covey-mail/covey/node/internal/routes"
 )
 
-func (p *plan) planRoutes(ctx context.Context, list []setupfile.Field[admin.RouteRequest]) {
+func (p *plan) planRoutes(ctx context.Context, list []setupfile.Field[setupfile.Route]) {
 	lines := make(map[string]int)
 	for _, f := range list {
-		r, err := routes.Parse(f.Value)
-		if err = cmp.Or(err, feature.Routes.Require(p.Directory.Level())); err != nil {
+		merged, _, mergeErr := routes.Merge(ctx, p.Directory, p.Keys, f.Value.RouteRequest, f.Value.Omitted())
+		r, parseErr := routes.Parse(merged)
+		if err := cmp.Or(mergeErr, parseErr, routes.CheckLevel(p.Directory, merged.RouteOptions)); err != nil {
 			p.problems.Add(f.Line, "%v", err)
 			continue
 		}
@@ -24,14 +25,14 @@ func (p *plan) planRoutes(ctx context.Context, list []setupfile.Field[admin.Rout
 			p.problems.Add(f.Line, "route %s is also declared on line %d", r.Name(), first)
 		}
 		lines[r.Name()] = f.Line
-		if p.checkRouteDomain(f.Line, r) && !routes.Unchanged(ctx, p.Directory, p.Keys, f.Value) {
-			p.planRoute(ctx, f, r)
+		if p.checkRouteDomain(f.Line, r) && !routes.Unchanged(ctx, p.Directory, p.Keys, merged) {
+			p.planRoute(ctx, f, merged, r)
 		}
 	}
 }
 
-func (p *plan) planRoute(ctx context.Context, f setupfile.Field[admin.RouteRequest], r routing.Route) {
-	change := setupfile.Change{Line: f.Line, Action: setupfile.Create, Kind: setupfile.KindRoute, Name: r.Name(), Detail: f.Value.Summary()}
+func (p *plan) planRoute(ctx context.Context, f setupfile.Field[setupfile.Route], merged admin.RouteRequest, r routing.Route) {
+	change := setupfile.Change{Line: f.Line, Action: setupfile.Create, Kind: setupfile.KindRoute, Name: r.Name(), Detail: merged.Summary()}
 	current, exists := p.Directory.Routes().Get(r.Kind, r.Match)
 	if exists {
 		change.Action = setupfile.Set
@@ -40,7 +41,7 @@ func (p *plan) planRoute(ctx context.Context, f setupfile.Field[admin.RouteReque
 		p.skip(f.Line, "route %s was changed by hand, and is left as it is", r.Name())
 		return
 	}
-	if addr := p.canonical(cmp.Or(f.Value.Account, f.Value.To)); r.Kind == routing.Device || p.isLocal(addr.Domain) {
+	if addr := p.canonical(cmp.Or(merged.Account, merged.To)); r.Kind == routing.Device || p.isLocal(addr.Domain) {
 		if current.Account != 0 {
 			p.skip(f.Line, "route %s keeps its account, because %s may have a new owner: check that, then use covey route add --replace", r.Name(), addr)
 			return
@@ -49,7 +50,11 @@ func (p *plan) planRoute(ctx context.Context, f setupfile.Field[admin.RouteReque
 			p.problems.Add(f.Line, "%v", err)
 		}
 	}
-	addStep(p, change, ops.RouteAdd, f.Value)
+	p.steps = append(p.steps, &step{change, func(ctx context.Context) error {
+		// The operation merges again, because the route may have changed since it was planned.
+		_, err := control.Run(routes.WithOmitted(ctx, f.Value.Omitted()), p.Control, ops.RouteAdd, f.Value.RouteRequest)
+		return err
+	}})
 }
 
 // checkRouteDomain reports whether a route fits the domains that the cluster will have.

@@ -36,7 +36,8 @@ type disk struct {
 	reserveSize  int64                           // in bytes
 	reserve      *durable.Reserve
 	startReserve *durable.Reserve // released when starting on a full disk without the main reserve, and by lendStartReserve
-	lent         atomic.Bool      // lendStartReserve has released startReserve
+	lent         atomic.Bool      // startReserve has been released
+	restarts     restartReserve
 	log          *slog.Logger
 	full         atomic.Bool
 	since        atomic.Pointer[time.Time] // when the disk became full; nil if it was full at startup
@@ -57,6 +58,7 @@ func openDisk(f *folder.Folder, space func(string) (int64, error), reserveSize i
 	d := &disk{dir: f.Dir, space: space, reserveSize: reserveSize, log: log.With("component", "disk")}
 	d.reserve = durable.NewReserve(f.FS, f.Path("reserve"), reserveSize)
 	d.startReserve = durable.NewReserve(f.FS, f.Path("reserve.start"), reserveSize/16)
+	d.restarts = restartReserve{f.FS, f.Path("reserve.restart")}
 	if err := d.allocateReserve(); err != nil {
 		return nil, fmt.Errorf("allocate disk reserve: %w", err)
 	}
@@ -66,6 +68,8 @@ func openDisk(f *folder.Folder, space func(string) (int64, error), reserveSize i
 	}
 	d.since.Store(nil)
 	if d.full.Load() && !found {
+		d.restarts.ration(f.Path("reserve.start"))
+		d.lent.Store(true)
 		if err := d.startReserve.Release(); err != nil {
 			return nil, err
 		}
@@ -131,6 +135,7 @@ func (d *disk) update(free int64) {
 	spare := !d.full.Load() && left >= d.reserveSize/8 || d.lent.Load() && free >= d.reserveSize/4
 	if spare && !d.startReserve.Held() && d.startReserve.Hold() == nil { // on failure, retry at the next check
 		d.lent.Store(false)
+		d.restarts.remove()
 	}
 }
 

@@ -140,6 +140,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 			if n.aborted.Load() != nil { // the step's error is only a consequence
 				return nil, stopErr
 			}
+			err = withSpaceHint(err, cfg, n.sys.Free)
 			return nil, errors.Join(withCorruptionHint(err), stopErr)
 		}
 	}

@@ -45,9 +45,16 @@ type Settings struct {
 // set a setgid bit.
 func Prepare(dir string) error {
 	if err := prepare(dir); err != nil {
-		return fmt.Errorf("prepare the drop directory: %w; as root, run: install -d -o %d -g %d -m 3733 %s", err, os.Geteuid(), os.Getegid(), dir)
+		return fmt.Errorf("prepare the drop directory: %w; %s", err, prepareAdvice(dir, err))
 	}
 	return nil
+}
+
+func prepareAdvice(dir string, cause error) string {
+	if errors.Is(cause, syscall.EROFS) {
+		return "under systemd, create it and add it to ReadWritePaths; in a container, set " + DirVariable + " to a directory on a volume"
+	}
+	return fmt.Sprintf("as root, run: install -d -o %d -g %d -m 3733 %s", os.Geteuid(), os.Getegid(), dir)
 }
 
 func prepare(dir string) error {

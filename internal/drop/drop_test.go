@@ -103,3 +103,14 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// The container image has a read-only root, and no install command.
+func TestAdviceFitsTheCause(t *testing.T) {
+	t.Parallel()
+	for cause, readOnly := range map[error]bool{syscall.EROFS: true, syscall.EACCES: false} {
+		advice := prepareAdvice(DefaultDir, &os.PathError{Op: "mkdir", Err: cause})
+		if strings.Contains(advice, "install -d") == readOnly || strings.Contains(advice, DirVariable) != readOnly {
+			t.Errorf("%v: %s", cause, advice)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
+	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/pickup"
 )
 
@@ -28,6 +29,7 @@ func (n *Node) startAdmin(context.Context) error {
 	hostMail := pickup.New(pickup.Config{
 		Dir: n.cfg.Node.Drop, Hostname: n.cfg.Node.Hostname, MaxBytes: int64(n.cfg.Limits.MessageSize),
 		Directory: e.directory, Delivery: n.delivery, Ready: n.readyErr, Logger: n.cfg.Logger.With("component", "pickup"),
+		MayRehearse: n.cfg.MayRehearse, Restored: folder.Restored(n.sys.FS, n.dataDir.Dir),
 	})
 	n.control = control.New(control.Config{
 		RecheckSessions: n.servers.recheck,

@@ -44,6 +44,10 @@ type Config struct {
 	// Demo marks a node of covey demo. It changes only the overview of the console.
 	Demo bool `toml:"-"`
 
+	// MayRehearse makes a node that was restored from a backup leave Node.Drop to the live node on the
+	// same host. covey serve sets it if it has a port offset and [node] drop is not configured.
+	MayRehearse bool `toml:"-"`
+
 	// HostTimeZone returns the time zone that a new cluster starts with, as `covey cluster set
 	// --time-zone` accepts it. If it is nil, that is UTC.
 	HostTimeZone func() (string, error) `toml:"-"`
@@ -87,7 +91,8 @@ type NodeConfig struct {
 	Drain Duration `toml:"drain"`
 
 	// Directory in which covey sendmail leaves messages. It is not used until covey hostmail enable
-	// is run. If empty, this node picks up no mail.
+	// is run. If empty, this node picks up no mail. A restored node that runs with --port-offset does
+	// not use the default.
 	Drop string `toml:"drop"`
 }
 

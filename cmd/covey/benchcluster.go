@@ -56,25 +56,34 @@ func (c *benchCluster) overrides() []string {
 
 func (c *benchCluster) startNodes(ctx context.Context) error {
 	taken := make(map[string]bool)
-	for i := range c.setup.nodes {
-		env := append(c.overrides(), "COVEY_NODE_HOSTNAME=mail."+thirdparty.Domain,
-			"COVEY_OUTBOUND_SMARTHOST="+c.setup.smarthost, "COVEY_OUTBOUND_RESOLVER="+c.setup.resolver, "COVEY_OUTBOUND_DISABLED=false")
-		if i > 0 {
-			first := c.nodes[0]
-			env = append(env, "COVEY_CLUSTER_JOIN="+first.addrs["peer"], "COVEY_CLUSTER_SECRET_FILE="+filepath.Join(first.data, "cluster.secret"))
+	for range c.setup.nodes {
+		n, err := c.addNode(taken)
+		if err != nil {
+			return err
 		}
-		n := newChildNode(filepath.Join(c.dir, strconv.Itoa(i+1)), env)
-		for service := range childPorts() {
-			if err := n.listen(service, "", taken); err != nil {
-				return err
-			}
-		}
-		c.nodes = append(c.nodes, n)
 		if err := n.start(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// addNode configures the next node, on addresses that are not in taken.
+func (c *benchCluster) addNode(taken map[string]bool) (*childNode, error) {
+	env := append(c.overrides(), "COVEY_NODE_HOSTNAME=mail."+thirdparty.Domain,
+		"COVEY_OUTBOUND_SMARTHOST="+c.setup.smarthost, "COVEY_OUTBOUND_RESOLVER="+c.setup.resolver, "COVEY_OUTBOUND_DISABLED=false")
+	if len(c.nodes) > 0 {
+		first := c.nodes[0]
+		env = append(env, "COVEY_CLUSTER_JOIN="+first.addrs["peer"], "COVEY_CLUSTER_SECRET_FILE="+filepath.Join(first.data, "cluster.secret"))
+	}
+	n := newChildNode(filepath.Join(c.dir, strconv.Itoa(len(c.nodes)+1)), env)
+	for service := range childPorts() {
+		if err := n.listen(service, "", taken); err != nil {
+			return nil, err
+		}
+	}
+	c.nodes = append(c.nodes, n)
+	return n, nil
 }
 
 func (c *benchCluster) createAccounts(ctx context.Context) error {

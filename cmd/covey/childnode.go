@@ -31,10 +31,13 @@ type childNode struct {
 }
 
 // newChildNode returns a node with the given environment variables. It drops inherited COVEY_
-// variables, which are meant for another node.
+// variables and systemd's notification socket, which are meant for another process.
 func newChildNode(data string, settings []string) *childNode {
 	n := &childNode{data: data, addrs: make(map[string]string)}
-	n.env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "COVEY_") })
+	n.env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return strings.HasPrefix(v, "COVEY_") || strings.HasPrefix(v, "NOTIFY_SOCKET=")
+	})
+	n.env = append(n.env, "COVEY_NODE_DROP=") // the host's mail belongs to a real node
 	n.env = append(n.env, settings...)
 	return n
 }

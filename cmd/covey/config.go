@@ -133,9 +133,11 @@ func exists(path string) bool {
 var errNoDataDir = errors.New("no data directory")
 
 // load reads the configuration.
-func (s configSource) load() (node.Config, error) {
+func (s configSource) load() (node.Config, error) { return s.loadInto(new(fileConfig)) }
+
+// loadInto is like load, and leaves the keys that were set explicitly in overrides.
+func (s configSource) loadInto(overrides *fileConfig) (node.Config, error) {
 	standardDir := s.applyDefaults()
-	overrides := fileConfig{}
 	if s.file != "" {
 		if err := overrides.read(s.file); err != nil {
 			return node.Config{}, err

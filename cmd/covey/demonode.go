@@ -37,7 +37,6 @@ func demoNodeDir(dir string, number int) string {
 func newDemoNode(dir string, number, offset int, taken map[string]bool) (*demoNode, error) {
 	child := newChildNode(demoNodeDir(dir, number), []string{
 		fmt.Sprintf("COVEY_NODE_HOSTNAME=node%d.%s", number, demoDomain),
-		"COVEY_NODE_DROP=", // the host's mail belongs to a real node
 	})
 	ports := childPorts()
 	ports["http"] = 8080

@@ -32,7 +32,7 @@ func (c *hostmailEnableCmd) Run(ctx context.Context, io stdio) error {
 	fmt.Fprintf(io.out, "enabled host mail as %s\n", r.Address)
 	switch r.Drop {
 	case "":
-		io.warn("this node picks up no mail, because its [node] drop is empty")
+		io.warn("this node picks up no mail, because its [node] drop is empty or not set")
 	case drop.DefaultDir, configuredDropDir(standardPaths().file):
 	default:
 		io.warn("run covey sendmail with %s=%s", drop.DirVariable, shellQuote(r.Drop))

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/covey-mail/covey/internal/drop"
 	"github.com/covey-mail/covey/node"
 )
 
@@ -65,9 +66,14 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 
 func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Config)) error {
 	src := configSource{file: c.Config, data: c.Data, offset: c.PortOffset, flags: c.flags(), getenv: os.LookupEnv, standard: standardPaths()}
-	cfg, err := src.load()
+	var explicit fileConfig
+	cfg, err := src.loadInto(&explicit)
 	if err != nil {
 		return err
+	}
+	cfg.MayRehearse = c.PortOffset != 0 && !explicit.set["node.drop"]
+	if c.PortOffset != 0 && explicit.Node.Drop != "" && node.Restored(cfg.Node.Data) { // the variable may be meant for sendmail
+		io.warn("this restored node picks up the host mail in %s: if it is a rehearsal, stop it and unset [node] drop and %s", cfg.Node.Drop, drop.DirVariable)
 	}
 	if src.ignoresStandardFile(cfg.Node.Data) {
 		io.warn("ignoring %s because a data directory was specified: add --config %[1]s to use it", src.standard.file)

@@ -42,9 +42,11 @@ func (s *Service) survey() {
 	s.backlog = b
 }
 
-func isLate(path string) bool {
+func isLate(path string) bool { return isOlder(path, lateAfter) }
+
+func isOlder(path string, age time.Duration) bool {
 	info, err := os.Lstat(path)
-	return err == nil && time.Since(info.ModTime()) > lateAfter
+	return err == nil && time.Since(info.ModTime()) > age
 }
 
 // Warnings describes what keeps this node from sending the host's mail.
@@ -55,6 +57,13 @@ func (s *Service) Warnings(ctx context.Context) (list []admin.Finding) {
 	enabled := readSetting(s.cfg.Directory).Enabled
 	if _, err := s.account(ctx); err != nil && enabled {
 		add(err.Error(), "enable the account, or run covey hostmail enable with another address")
+	}
+	if s.isRehearsal() {
+		if enabled {
+			add(fmt.Sprintf("%s leaves the host mail in the drop directory %s alone, because it was restored and runs with --port-offset", s.cfg.Hostname, s.cfg.Dir),
+				fmt.Sprintf("unless this is a rehearsal, set [node] drop or %s to %s, and restart the node", drop.DirVariable, s.cfg.Dir))
+		}
+		return list
 	}
 	notReady := s.cfg.Ready()
 	s.mu.Lock()

@@ -26,6 +26,9 @@ const (
 
 	namesPerRead = 1000
 	workers      = 4 // so that one slow message does not stop the others
+
+	// maxWriteTime is how long an unreadable temporary file is kept, whose lock cannot be tested.
+	maxWriteTime = 5 * 24 * time.Hour
 )
 
 // A file is an open message file.
@@ -52,7 +55,7 @@ func openRegular(path string) (*os.File, fs.FileInfo, error) {
 	}
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrPermission) {
-		err = fmt.Errorf("%w: %w", drop.ErrInvalid, err)
+		err = fmt.Errorf("%w; as root, give the file group %d and mode 0640, and check that the file system supports setgid directories", err, os.Getegid())
 	}
 	if err != nil {
 		return nil, nil, err
@@ -207,7 +210,8 @@ func removeAbandoned(path string) {
 		defer f.Close()
 		err = tryLock(f)
 	}
-	if err == nil || errors.Is(err, drop.ErrInvalid) {
+	expired := errors.Is(err, fs.ErrPermission) && isOlder(path, maxWriteTime)
+	if err == nil || expired || errors.Is(err, drop.ErrInvalid) {
 		_ = os.Remove(path) // the next survey tries again
 	}
 }

@@ -17,7 +17,9 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -36,7 +38,7 @@ const (
 
 var errLocked = errors.New("another node on this host uses it")
 
-// A Config holds the dependencies of a Service. All fields except Dir are required.
+// A Config holds the dependencies of a Service. All fields except Dir and the booleans are required.
 type Config struct {
 	Dir       string // the drop directory; "" turns pickup off on this node
 	Hostname  string
@@ -45,11 +47,15 @@ type Config struct {
 	Delivery  *delivery.Service
 	Ready     func() error // nil if the node can accept mail
 	Logger    *slog.Logger
+
+	MayRehearse bool // Dir is only the default, and another node may be live on this host
+	Restored    bool // the data directory was created from a backup
 }
 
 // A Service drains the drop directory of one node.
 type Service struct {
-	cfg Config
+	cfg      Config
+	draining atomic.Bool // Run has begun to use the directory
 
 	mu      sync.Mutex // guards the fields below
 	lock    *os.File   // the locked directory, or nil
@@ -62,8 +68,29 @@ type Service struct {
 // New returns a Service. It does no I/O.
 func New(cfg Config) *Service { return &Service{cfg: cfg} }
 
-// Dir returns the drop directory, or "" if this node has none.
-func (s *Service) Dir() string { return s.cfg.Dir }
+// Dir returns the drop directory, or "" if this node has none or must leave it alone.
+func (s *Service) Dir() string {
+	if s.isRehearsal() {
+		return ""
+	}
+	return s.cfg.Dir
+}
+
+// isRehearsal reports whether the directory may belong to the cluster whose backup this one was restored
+// from. The lock does not protect it, because the live node releases that whenever it stops.
+//
+// A node that has joined a restored cluster may be a replacement, so it waits only while outbound mail is
+// held. A restore stores the hold and the ancestor before the setting for host mail.
+func (s *Service) isRehearsal() bool {
+	if !s.cfg.MayRehearse || s.draining.Load() {
+		return false
+	}
+	if s.cfg.Restored {
+		return true
+	}
+	backedUp := func(a directory.Ancestor) bool { return a.Recovered != nil && !*a.Recovered }
+	return s.cfg.Directory.OutboundHold().Held && slices.ContainsFunc(s.cfg.Directory.Ancestors(), backedUp)
+}
 
 // Run drains the directory until ctx is done. It leaves the directory alone until the cluster has
 // enabled host mail, because that directory may belong to another installation.
@@ -78,13 +105,14 @@ func (s *Service) Run(ctx context.Context) {
 		default:
 		}
 	})
-	for !s.Configured() {
+	for !s.Configured() || s.isRehearsal() {
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return
 		}
 	}
+	s.draining.Store(true)
 	var running sync.WaitGroup
 	running.Go(func() { s.sendNew(ctx) })
 	running.Go(func() { s.retryDeferred(ctx) })
@@ -146,7 +174,7 @@ func (s *Service) locked() bool {
 func (s *Service) Publish() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.cfg.Dir == "" || s.stopped {
+	if s.Dir() == "" || s.stopped {
 		return
 	}
 	h := readSetting(s.cfg.Directory)

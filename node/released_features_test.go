@@ -46,6 +46,7 @@ func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	for _, r := range []release{
 		{"7a12bbb", 2, []string{releasedQueued}, 1, func(*testing.T, *Node) {}},
 		{"b97f8a6", 3, []string{releasedQueued, "onhold@elsewhere.test held 0"}, 1018, checkReleasedPeople},
+		{"3bd9d02", 4, []string{releasedQueued, "onhold@elsewhere.test held 0"}, 1005, checkReleasedCalendars},
 	} {
 		t.Run(r.commit, func(t *testing.T) { test(t, r) })
 	}
@@ -170,8 +171,10 @@ func checkReleasedFeatures(t *testing.T, n *Node) {
 	if f := call(t, n, ops.UserShow, admin.Name{Name: erinAddr}).Forward; f != nil {
 		got["forwarding"] = *f.To
 	}
-	for _, name := range []string{"accounts", "aliases"} { // see checkReleasedPeople
-		got[name] = slices.DeleteFunc(got[name], func(row string) bool { return strings.Contains(row, peopleDomain) })
+	for _, name := range []string{"accounts", "aliases"} { // see checkReleasedPeople and checkReleasedCalendars
+		got[name] = slices.DeleteFunc(got[name], func(row string) bool {
+			return strings.Contains(row, peopleDomain) || strings.Contains(row, calendarsDomain)
+		})
 	}
 	want := map[string][]string{
 		"accounts":       {"alice@example.org", "bob@example.org", "carol@example.org", "dave@example.org", erinAddr, "support@example.org"},

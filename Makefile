@@ -46,7 +46,7 @@ check: apidiff
 	go test -count=1 .
 
 # Fails if the Go API is incompatible with that of the last release.
-RELEASED ?= b97f8a6
+RELEASED ?= 3bd9d02
 apidiff:
 	.ci/apidiff $(RELEASED)
 
@@ -168,8 +168,8 @@ chaos:
 
 # Needs root and the Git history: creates a cluster with each release in OLD, then
 # upgrades and grows it under load. For those that are also in OLD_PAIR, it then upgrades a pair.
-OLD ?= 7a86548 7a12bbb b97f8a6
-OLD_PAIR ?= b97f8a6
+OLD ?= 7a86548 7a12bbb b97f8a6 3bd9d02
+OLD_PAIR ?= b97f8a6 3bd9d02
 outgrow:
 	set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; for old in $(OLD); do \
 		echo "upgrading from $$old"; mkdir $$dir/$$old; git archive $$old | tar -x -C $$dir/$$old; \

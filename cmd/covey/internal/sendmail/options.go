@@ -3,6 +3,7 @@ package sendmail
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/covey-mail/covey/internal/drop"
@@ -16,18 +17,20 @@ const (
 	modeSMTP    mode = "s"
 	modeQueue   mode = "p"
 	modeAliases mode = "i"
+	modeVerify  mode = "v"
 )
 
 // Options that set does not mention are accepted and ignored.
 const (
 	plainOptions = "GIUcimntvx"
-	valueOptions = "ABFLNORVbefhopr"
+	valueOptions = "ABFLNORVXbefhopr"
 )
 
 type options struct {
 	mode       mode
 	ending     ending
 	extract    bool // -t
+	runQueue   bool // -q
 	verbose    bool
 	sender     string
 	fullName   string
@@ -62,14 +65,16 @@ func (o *options) parse(args []string) (err error) {
 		}
 		o.recipients = append(o.recipients, addresses...)
 	}
-	switch hasRecipients := o.extract || len(o.recipients) > 0; {
-	case o.mode == modeMessage && !hasRecipients:
+	switch {
+	case o.mode == modeMessage && !o.hasRecipients() && !o.runQueue:
 		return errors.New("specify recipients, or -t to read them from the header")
 	case o.mode == modeSMTP && len(o.recipients) > 0:
 		return errors.New("-bs takes no recipients")
 	}
 	return nil
 }
+
+func (o *options) hasRecipients() bool { return o.extract || len(o.recipients) > 0 }
 
 // parseGroup applies an argument such as -ti or -fNAME, and returns the arguments that remain.
 func (o *options) parseGroup(arg string, rest []string) ([]string, error) {
@@ -78,6 +83,8 @@ func (o *options) parseGroup(arg string, rest []string) ([]string, error) {
 		letters = letters[1:]
 		switch {
 		case strings.Contains(plainOptions, name):
+		case name == "q": // its value is optional
+			value, letters = letters, ""
 		case !strings.Contains(valueOptions, name):
 			return nil, fmt.Errorf("unsupported option %q", arg)
 		case letters != "":
@@ -98,11 +105,25 @@ func (o *options) set(name, value string) (err error) {
 	switch name {
 	case "b":
 		o.mode = mode(value)
+		if o.mode == modeVerify {
+			return errors.New("to see where mail for an address goes, run: covey route test FROM TO")
+		}
 		if o.mode != modeMessage && o.mode != modeSMTP && o.mode != modeQueue && o.mode != modeAliases {
 			return errors.New("the supported modes are -bm, -bs, -bp and -bi")
 		}
 	case "I":
 		o.mode = modeAliases
+	case "q":
+		// Ignoring any value would make -qt report success without reading the message.
+		if value != "" && !strings.Contains("0123456789IRS", value[:1]) {
+			return errors.New("expected an interval, -qI, -qR or -qS")
+		}
+		o.runQueue = true
+	case "X":
+		if strings.HasPrefix(value, "V") {
+			return errors.New("VERP is not supported; send one message per recipient, each with its own -f")
+		}
+		return errors.New("unsupported option")
 	case "t":
 		o.extract = true
 	case "v":
@@ -148,6 +169,8 @@ func parseSender(text string) (string, error) {
 		return "", err
 	case len(list) == 0:
 		return drop.NullSender, nil
+	case slices.ContainsFunc(list, func(a string) bool { return !strings.Contains(a, "@") }):
+		return strings.Join(list, " "), nil // may be a name such as "Web Shop", which the node replaces
 	case len(list) > 1:
 		return "", errors.New("expected one address")
 	}

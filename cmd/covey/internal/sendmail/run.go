@@ -78,6 +78,9 @@ func (c Invocation) run() error {
 	case modeSMTP:
 		return c.serve(o)
 	}
+	if !o.hasRecipients() { // only -q, and the node runs its queue by itself
+		return nil
+	}
 	return c.send(o)
 }
 

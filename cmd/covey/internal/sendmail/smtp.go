@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/addrscan"
 	"github.com/covey-mail/covey/internal/drop"
 )
 
@@ -221,8 +222,8 @@ func parsePath(arg, keyword string) (address string, params []string, ok bool) {
 		words := strings.Fields(path)
 		return words[0], words[1:], true
 	}
-	n := tokenLength(path)
-	return unbracket(path[:n]), strings.Fields(path[n:]), n > 0
+	n := addrscan.TokenLength(path)
+	return addrscan.Unbracket(path[:n]), strings.Fields(path[n:]), n > 0
 }
 
 // decodeXtext decodes xtext (RFC 3461 section 4), which is percent-encoding with a plus sign.

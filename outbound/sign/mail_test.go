@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -51,12 +52,22 @@ func TestPrepare(t *testing.T) {
 		{
 			"text becomes quoted-printable",
 			lines("Subject: x", "content-transfer-encoding : 8bit", "Content-Transfer-Encoding: base64", "MIME-Version: 1.0", "", "Grüße = gut, lang genug für diesen Zweck ", "From here", "-- ", "Jo"),
-			lines("Subject: x", "Content-Transfer-Encoding: quoted-printable", "MIME-Version: 1.0", "", "Gr=C3=BC=C3=9Fe =3D gut, lang genug f=C3=BCr diesen Zweck=20", "=46rom here", "=2D-=20", "Jo"),
+			lines("Subject: x", "Content-Transfer-Encoding: quoted-printable", "MIME-Version: 1.0", "Content-Type: text/plain; charset=utf-8", "", "Gr=C3=BC=C3=9Fe =3D gut, lang genug f=C3=BCr diesen Zweck=20", "=46rom here", "=2D-=20", "Jo"),
 		},
 		{
 			"text in other letters becomes base64, and gets the fields it lacks",
 			lines("Subject: x", "", "Привет"),
-			lines("Subject: x", "MIME-Version: 1.0", "Content-Transfer-Encoding: base64", "", "0J/RgNC40LLQtdGCDQo="),
+			lines("Subject: x", "MIME-Version: 1.0", "Content-Transfer-Encoding: base64", "Content-Type: text/plain; charset=utf-8", "", "0J/RgNC40LLQtdGCDQo="),
+		},
+		{
+			"text that is not UTF-8 to its end gets no charset",
+			lines("MIME-Version: 1.0", "", "né") + strings.Repeat("text\r\n", 2000) + "\xc3\r\n",
+			lines("MIME-Version: 1.0", "Content-Transfer-Encoding: quoted-printable", "", "n=C3=A9") + strings.Repeat("text\r\n", 2000) + "=C3\r\n",
+		},
+		{
+			"a declared type is kept",
+			lines("MIME-Version: 1.0", "content-type : text/plain", "", "un café au lait"),
+			lines("MIME-Version: 1.0", "content-type : text/plain", "Content-Transfer-Encoding: quoted-printable", "", "un caf=C3=A9 au lait"),
 		},
 		{
 			"parts of a multipart, and the label of the whole",
@@ -68,12 +79,12 @@ func TestPrepare(t *testing.T) {
 		{
 			"what is signed stays as it is, beside what is not",
 			lines("Content-Type: multipart/mixed; boundary=b", "Content-Transfer-Encoding: 8bit", "", "--b", "Content-Type: multipart/signed; boundary=s", "", "--s", "", "é", "--s", "", "sig", "--s--", "--b", "", "été aussi, mais pas signé du tout, voyez", "--b--"),
-			lines("Content-Type: multipart/mixed; boundary=b", "Content-Transfer-Encoding: 8bit", "", "--b", "Content-Type: multipart/signed; boundary=s", "", "--s", "", "é", "--s", "", "sig", "--s--", "--b", "Content-Transfer-Encoding: quoted-printable", "", "=C3=A9t=C3=A9 aussi, mais pas sign=C3=A9 du tout, voyez", "--b--"),
+			lines("Content-Type: multipart/mixed; boundary=b", "Content-Transfer-Encoding: 8bit", "", "--b", "Content-Type: multipart/signed; boundary=s", "", "--s", "", "é", "--s", "", "sig", "--s--", "--b", "Content-Transfer-Encoding: quoted-printable", "Content-Type: text/plain; charset=utf-8", "", "=C3=A9t=C3=A9 aussi, mais pas sign=C3=A9 du tout, voyez", "--b--"),
 		},
 		{
 			"into a forwarded message, whose Bcc stays",
 			lines("Content-Type: message/rfc822", "Content-Transfer-Encoding: 8bit", "", "Subject: y", "Bcc: z@b.example", "", "où est le café, s'il vous plaît ?"),
-			lines("Content-Type: message/rfc822", "Content-Transfer-Encoding: 7bit", "", "Subject: y", "Bcc: z@b.example", "MIME-Version: 1.0", "Content-Transfer-Encoding: quoted-printable", "", "o=C3=B9 est le caf=C3=A9, s'il vous pla=C3=AEt ?"),
+			lines("Content-Type: message/rfc822", "Content-Transfer-Encoding: 7bit", "", "Subject: y", "Bcc: z@b.example", "MIME-Version: 1.0", "Content-Transfer-Encoding: quoted-printable", "Content-Type: text/plain; charset=utf-8", "", "o=C3=B9 est le caf=C3=A9, s'il vous pla=C3=AEt ?"),
 		},
 		{
 			"a multipart without parts stays as it is",
@@ -103,7 +114,7 @@ func TestPrepare(t *testing.T) {
 		{
 			"bare LF becomes CR LF before text is encoded",
 			"MIME-Version: 1.0\r\n\r\nun café au lait\ndeux\n",
-			lines("MIME-Version: 1.0", "Content-Transfer-Encoding: quoted-printable", "", "un caf=C3=A9 au lait", "deux"),
+			lines("MIME-Version: 1.0", "Content-Transfer-Encoding: quoted-printable", "Content-Type: text/plain; charset=utf-8", "", "un caf=C3=A9 au lait", "deux"),
 		},
 		{
 			"bare LF in other data is preserved by encoding",
@@ -241,7 +252,13 @@ func samePart(t testing.TB, a, b *message.Part, in, out string) {
 	t.Helper()
 	headerA, headerB := in[a.HeaderOffset:a.BodyOffset()], out[b.HeaderOffset:b.BodyOffset()]
 	plain := charset.IsASCII(headerA) && longestLine(headerA) <= maxLine // other headers have tests of their own
-	if a.Media != b.Media || len(a.Parts) != len(b.Parts) || plain && !cmp.Equal(a.Params, b.Params) {
+	params := a.Params
+	unlabeledUTF8 := len(params) == 0 && utf8.ValidString(in[a.BodyOffset():][:a.BodySize])
+	if rest, ok := strings.CutSuffix(headerB, utf8Type+"\r\n"); ok && unlabeledUTF8 && !strings.Contains(crlf(headerA), utf8Type) {
+		headerB = rest + "\r\n"
+		params = b.Params
+	}
+	if a.Media != b.Media || len(a.Parts) != len(b.Parts) || plain && !cmp.Equal(params, b.Params) {
 		t.Fatalf("%s with %d parts and %v became %s with %d and %v", a.Media, len(a.Parts), a.Params, b.Media, len(b.Parts), b.Params)
 	}
 	outer := a.HeaderOffset == 0

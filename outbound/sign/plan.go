@@ -3,9 +3,11 @@ package sign
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"io"
 	"strings"
 
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/transform"
 
 	"github.com/covey-mail/covey/internal/charset"
@@ -129,6 +131,9 @@ func (p *planner) leaf(part *message.Part, root bool) (not7bit bool) {
 	}
 	if to != part.Encoding {
 		p.label(part, to, root)
+		if stats.high > 0 {
+			p.labelUTF8(part, body)
+		}
 	}
 	return false
 }
@@ -198,6 +203,27 @@ func (p *planner) label(part *message.Part, encoding string, root bool) {
 		p.edit(edit{at: span{end, end}, text: missing})
 	}
 }
+
+// labelUTF8 adds a Content-Type field to a part that has none, if its body is valid UTF-8. Without the
+// field, the text would be declared US-ASCII (RFC 2045 section 5.2).
+func (p *planner) labelUTF8(part *message.Part, body span) {
+	typed := false
+	end := p.fields(span{part.HeaderOffset, part.BodyOffset()}, func(name string, _ span) {
+		typed = typed || strings.TrimSpace(name) == "content-type"
+	})
+	if typed || part.Media != "text/plain" {
+		return
+	}
+	_, err := io.Copy(io.Discard, transform.NewReader(p.m.section(body), encoding.UTF8Validator))
+	switch {
+	case err == nil:
+		p.edit(edit{at: span{end, end}, text: utf8Type})
+	case !errors.Is(err, encoding.ErrInvalidUTF8):
+		p.err = err
+	}
+}
+
+const utf8Type = "Content-Type: text/plain; charset=utf-8\r\n"
 
 // dropBcc removes the Bcc fields (RFC 5322 section 3.6.3). Submission does that too, but a
 // message may have been queued by an earlier version.

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/compose"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/rawheader"
@@ -16,8 +18,9 @@ import (
 )
 
 const (
-	maxHeader = 260 << 10 // what the sendmail command accepts, and the fields that it adds
-	maxName   = 200       // bytes of a display name
+	maxHeader   = 260 << 10 // what the sendmail command accepts, and the fields that it adds
+	maxName     = 200       // bytes of a display name
+	maxOriginal = 900       // bytes of X-Original-From, which fit on one line
 )
 
 var (
@@ -28,6 +31,7 @@ var (
 )
 
 // Rewrite returns a message whose header names only senders that the account may use, and has no Bcc.
+// A replaced From is kept in other fields, and recipients without a domain get the account's.
 // The lines of data must end with CRLF. Each of the default fields is added if the header lacks it.
 func (r Rules) Rewrite(ctx context.Context, data io.Reader, defaults ...string) (io.Reader, error) {
 	header, body, err := cutHeader(data)
@@ -41,6 +45,9 @@ func (r Rules) Rewrite(ctx context.Context, data io.Reader, defaults ...string) 
 		}
 	}
 	var out bytes.Buffer
+	var originalFrom, replyTo string
+	hasReplyTo := false
+	recipients := qualifier{domain: r.Account.Address.Domain, left: maxQualified}
 	seen := make(map[string]bool)
 	for name, field := range rawheader.Fields(header) {
 		key := strings.ToLower(name)
@@ -52,15 +59,34 @@ func (r Rules) Rewrite(ctx context.Context, data io.Reader, defaults ...string) 
 			continue
 		case "date", "message-id":
 			seen[key] = true
+		case "to", "cc", "resent-to", "resent-cc":
+			field = recipients.qualify(field)
+		case "reply-to":
+			if rawheader.Value(field) == "" {
+				continue
+			}
+			hasReplyTo = true
 		case "from", "sender", "resent-from", "resent-sender":
 			seen[key] = true
-			mailbox, err := r.mailbox(ctx, rawheader.Value(field))
+			value := rawheader.Value(field)
+			displayName, address := splitMailbox(value)
+			sender, err := r.Sender(ctx, address)
 			if err != nil {
 				return nil, err
 			}
-			field = name + ": " + mailbox
+			if key == "from" && !strings.EqualFold(address, sender.String()) {
+				originalFrom = textclean.Line(value, maxOriginal)
+				replyTo = r.replyTo(displayName, address)
+			}
+			field = name + ": " + formatMailbox(displayName, sender)
 		}
 		out.WriteString(strings.TrimSuffix(field, "\r\n") + "\r\n")
+	}
+	if replyTo != "" && !hasReplyTo {
+		out.WriteString("Reply-To: " + replyTo + "\r\n")
+	}
+	if originalFrom != "" {
+		out.WriteString("X-Original-From: " + originalFrom + "\r\n")
 	}
 	out.WriteString("\r\n")
 	return io.MultiReader(&out, body), nil
@@ -92,15 +118,27 @@ func cutHeader(data io.Reader) (header []byte, body io.Reader, _ error) {
 	}
 }
 
-// mailbox returns the new value of a field like From. It is always written afresh, so that every mail
-// client finds the address that was checked.
-func (r Rules) mailbox(ctx context.Context, value string) (string, error) {
-	name, address := splitMailbox(strings.TrimSpace(value))
-	from, err := r.Sender(ctx, address)
-	if name = textclean.Line(name, maxName); name == "" {
-		return from.String(), err
+// replyTo returns the value of Reply-To for an author whose address was replaced, or "" if replies
+// could not reach that address.
+func (r Rules) replyTo(name, address string) string {
+	author, err := covey.ParseSender(address)
+	if err != nil || len(address) > addrlist.MaxAddress || r.isHost(author.Domain) {
+		return ""
 	}
-	return compose.Phrase(name) + " <" + from.String() + ">", err
+	if !charset.IsASCII(author.Local) { // the whole message would need SMTPUTF8
+		return ""
+	}
+	return formatMailbox(name, author)
+}
+
+// formatMailbox returns the value of a field like From. It is always written afresh, so that every mail
+// client finds the address that was checked.
+func formatMailbox(name string, address covey.Address) string {
+	name = textclean.Line(name, maxName)
+	if name == "" {
+		return address.String()
+	}
+	return compose.Phrase(name) + " <" + address.String() + ">"
 }
 
 // splitMailbox returns the decoded name and the address of the first mailbox, however malformed it is.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"unicode"
+	"unicode/utf8"
 
 	"zombiezen.com/go/sqlite"
 
@@ -27,14 +29,21 @@ const (
 )
 
 // A Field is one item of an account's profile. Key and Value are single lines of printable UTF-8.
+// Value may also have Unicode spaces and joiners, which Japanese, Persian and Indic names need.
 type Field struct{ Key, Value string }
 
+// check runs before a command is proposed and never when one is applied, so versions may differ in it.
 func (f Field) check() error {
 	switch {
 	case f.Key == "" || len(f.Key) > MaxFieldKey || !textclean.IsPrintable(f.Key):
 		return covey.Errorf(covey.Invalid, "field %.64q: the name must be 1 to %d bytes of printable text", f.Key, MaxFieldKey)
-	case len(f.Value) > MaxFieldText || !textclean.IsPrintable(f.Value):
+	case len(f.Value) > MaxFieldText || !utf8.ValidString(f.Value):
 		return covey.Errorf(covey.Invalid, "field %s: the value must be a single line of at most %d bytes of printable text", f.Key, MaxFieldText)
+	}
+	for _, c := range f.Value {
+		if !unicode.IsGraphic(c) && !unicode.Is(unicode.Join_Control, c) {
+			return covey.Errorf(covey.Invalid, "field %s: the value must be a single line of at most %d bytes of printable text; remove the character %U", f.Key, MaxFieldText, c)
+		}
 	}
 	return nil
 }

@@ -116,3 +116,34 @@ func TestOlderProgramInTheCluster(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestNameCharacters(t *testing.T) {
+	t.Parallel()
+	s := directorytest.New(t)
+	for i, c := range []struct{ name, rejected string }{
+		{"山田\u3000太郎", ""},
+		{"علی\u200cرضا", ""},
+		{"ශ්\u200dරී", ""},
+		{"Jo\u00a0Doe", ""},
+		{"Jo\tDoe", "U+0009"},
+		{"Jo\u2028Doe", "U+2028"},
+		{"Jo\u202eDoe", "U+202E"},
+		{"Jo\u200bDoe", "U+200B"},
+	} {
+		a := directorytest.Add(t, s, fmt.Sprintf("user%d@example.org", i), "")
+		field := directory.Field{Key: directory.InfoName, Value: c.name}
+		_, imported := s.SetNames(t.Context(), []directory.Name{{Address: a.Address, Name: c.name}})
+		for _, err := range []error{imported, directory.CheckName(c.name), s.SetInfo(t.Context(), a.Address, field)} {
+			if (err == nil) != (c.rejected == "") || !strings.Contains(fmt.Sprint(err), c.rejected) {
+				t.Errorf("%q: got %v, want rejected character %q", c.name, err, c.rejected)
+			}
+		}
+		var want []directory.Field
+		if c.rejected == "" {
+			want = append(want, field)
+		}
+		if got, err := s.Info(a.ID); err != nil || !cmp.Equal(got, want) {
+			t.Errorf("Info = %q, %v; want %q", got, err, want)
+		}
+	}
+}

@@ -100,7 +100,7 @@ func cleanName(name string) (string, error) {
 		return "", covey.Errorf(covey.Invalid, "the name is not valid UTF-8; "+encodingAdvice)
 	}
 	name = strings.Map(func(r rune) rune {
-		if unicode.Is(unicode.Cf, r) { // invisible characters from copy and paste
+		if unicode.Is(unicode.Cf, r) && !unicode.Is(unicode.Join_Control, r) { // invisible characters from copy and paste
 			return -1
 		}
 		return r

@@ -15,6 +15,7 @@ func TestNames(t *testing.T) {
 		{"Name;Vorname;E-Mail;Passwort\nIda Müller;Ida;ida@example.org;mond", "", "Ida Müller"},
 		{"Name,Surname,Email,Password\nIda,Müller,ida@example.org,mond", "", "Ida Müller"},
 		{"name,password\nida@example.org,mond", "", ""},
+		{"email,password,name\nida@example.org,mond,علی\u200cرضا", "", "علی\u200cرضا"},
 		{"email,password,name\nida@example.org,mond,\"Ida\nMu\u0308ller\u200b\"", "", "Ida Müller"},
 		{"ida@example.org:" + ssha + ":1000:1000:Ida Müller,Room 7,555-0100,:/home/ida::", "", "Ida Müller"},
 		{"ida@example.org:" + ssha + ":1000:1000", "", ""},

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"strings"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
@@ -197,13 +196,9 @@ func (u *User) SetVacation(ctx context.Context, v rules.Vacation) error {
 	if err := feature.Filters.Require(u.cfg.Directory.Level()); err != nil {
 		return err
 	}
-	b, err := v.Encode()
+	change, err := vacationChange(v)
 	if err != nil {
 		return err
-	}
-	change := storage.RecordChange{Kind: storage.FilterRecord, Key: rules.VacationKey, Value: b}
-	if !v.On && v.Subject == "" && strings.TrimSpace(v.Text) == "" {
-		change.Op, change.Value = storage.DropRecord, nil
 	}
 	return u.mail.PutRecords(ctx, change)
 }

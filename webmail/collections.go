@@ -41,6 +41,11 @@ type collectionRow struct {
 	IsCalendar, IsDefault bool
 }
 
+// Baseline returns the baseline of the form that edits the collection.
+func (r collectionRow) Baseline() baseline {
+	return newBaseline(map[string]any{"title": r.Title, "color": r.Color})
+}
+
 func (v collectionsHandler) store() *collection.Store {
 	return v.s.cfg.Collections.Open(mailbox.Objects{Account: v.mail})
 }
@@ -153,9 +158,10 @@ func (v collectionsHandler) changeCollection() error {
 		err = v.store().Create(ctx, key, collection.Properties{Title: title, Color: color})
 	case form.Get("do") == "save":
 		err = v.store().SetProperties(ctx, key, func(p *collection.Properties) error {
-			p.Title = title
+			shown := postedBaseline(form)
+			applyEdit(shown, "title", &p.Title, title)
 			if color != shownColor(p.Color) { // otherwise keep what the form cannot show, such as opacity
-				p.Color = color
+				applyEdit(shown, "color", &p.Color, color)
 			}
 			return nil
 		})

@@ -41,10 +41,10 @@ var routes = map[string]func(*request) error{
 	"GET /settings":       on(settingsHandler.showProfile),
 	"POST /settings":      on(settingsHandler.saveProfile),
 	"GET /settings/mail":  on(settingsHandler.showMailSettings),
-	"POST /settings/mail": on(settingsHandler.saveMailSettings),
+	"POST /settings/mail": serialized(on(settingsHandler.saveMailSettings)),
 
 	"GET /settings/signature":  on(settingsHandler.delegateSignature),
-	"POST /settings/signature": on(settingsHandler.delegateSignature),
+	"POST /settings/signature": serialized(on(settingsHandler.delegateSignature)),
 
 	"GET /settings/password":         on(securityHandler.showPasswords),
 	"POST /settings/password":        on(securityHandler.changePasswords),
@@ -54,7 +54,7 @@ var routes = map[string]func(*request) error{
 	"POST /settings/logins":          on(securityHandler.endSessions),
 
 	"GET /settings/sharing":  on(securityHandler.showSharing),
-	"POST /settings/sharing": on(securityHandler.changeSharing),
+	"POST /settings/sharing": serialized(on(securityHandler.changeSharing)),
 	"GET /open":              openMailbox,
 
 	"GET /settings/spam":  on(spamHandler.showSpam),
@@ -102,10 +102,10 @@ var routes = map[string]func(*request) error{
 	"GET /settings/filters":       on(filtersHandler.showFilters),
 	"POST /settings/filters":      on(filtersHandler.changeFilters),
 	"GET /settings/forwarding":    on(securityHandler.showForwarding),
-	"POST /settings/forwarding":   on(securityHandler.saveForwarding),
+	"POST /settings/forwarding":   serialized(on(securityHandler.saveForwarding)),
 	"GET /settings/vacation":      on(settingsHandler.showVacation),
 	"POST /settings/vacation/off": on(settingsHandler.endVacation),
-	"POST /settings/vacation":     on(settingsHandler.saveVacation),
+	"POST /settings/vacation":     serialized(on(settingsHandler.saveVacation)),
 }
 
 // The function on adapts a method of a handler type for the route table.

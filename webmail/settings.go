@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
@@ -75,6 +76,7 @@ type profilePage struct {
 	Addresses           []covey.Address   // the primary address comes first
 	Subaddress          string            // an example of a subaddress
 	Limit               int               // maximum bytes per field
+	Baseline            baseline
 }
 
 func (v settingsHandler) showProfile() error {
@@ -98,6 +100,7 @@ func (v settingsHandler) showProfile() error {
 	if page.Addresses, err = v.user().Addresses(v.r.Context()); err != nil {
 		return err
 	}
+	page.Baseline = newBaseline(map[string]any{directory.InfoName: page.Name, directory.InfoPhone: page.Phone, directory.InfoAddress: page.Postal})
 	page.Subaddress = v.account.Address.Local + "+shop@" + v.account.Address.Domain
 	return v.showSettings("settings", page)
 }
@@ -106,16 +109,28 @@ func (v settingsHandler) saveProfile() error {
 	if err := v.parseForm(); err != nil {
 		return err
 	}
+	shown := postedBaseline(v.r.PostForm)
 	var fields []directory.Field
 	for _, key := range []string{directory.InfoName, directory.InfoPhone, directory.InfoAddress} {
-		if values, ok := v.r.PostForm[key]; ok {
-			fields = append(fields, directory.Field{Key: key, Value: textclean.Line(values[0], directory.MaxFieldText)})
+		if values, ok := v.r.PostForm[key]; ok && shown.edited(key, values[0]) {
+			fields = append(fields, directory.Field{Key: key, Value: cleanProfileText(values[0])})
 		}
 	}
 	if err := v.s.cfg.Directory.SetInfo(v.r.Context(), v.account.Address, fields...); err != nil {
 		return err
 	}
 	return v.saved(v.lang.T("Profile saved."))
+}
+
+// cleanProfileText returns a single line without the invisible characters that come with pasted text.
+func cleanProfileText(text string) string {
+	text = strings.Map(func(c rune) rune {
+		if unicode.Is(unicode.Cf, c) && !unicode.Is(unicode.Join_Control, c) {
+			return -1
+		}
+		return c
+	}, text)
+	return textclean.Line(text, directory.MaxFieldText)
 }
 
 // A mailPage is the data for the mail settings form.
@@ -128,6 +143,30 @@ type mailPage struct {
 	Main         signatureField
 	Aliases      []signatureField
 	Problem      string // why the form was not saved
+	Baseline     baseline
+}
+
+func (page *mailPage) setBaseline() {
+	page.Baseline = newBaseline(map[string]any{
+		"name": page.Name, "language": page.Language, "zone": page.Zone, "translation": page.Translation,
+		"conversations": page.Conversations, "undo": page.Undo, "pane": page.Pane, "plain": page.Plain,
+	})
+	page.Baseline += page.Main.baseline()
+	for _, f := range page.Aliases {
+		page.Baseline += f.baseline()
+	}
+}
+
+// applyEdits copies the preferences that the user edited to p, except for the signature.
+func (page *mailPage) applyEdits(p *account.Preferences) {
+	applyEdit(page.Baseline, "name", &p.Name, page.Name)
+	applyEdit(page.Baseline, "language", &p.Language, page.Language)
+	applyEdit(page.Baseline, "zone", &p.Zone, page.Zone)
+	applyEdit(page.Baseline, "translation", &p.Translation, page.Translation)
+	applyEdit(page.Baseline, "conversations", &p.Conversations, page.Conversations)
+	applyEdit(page.Baseline, "undo", &p.Undo, page.Undo)
+	applyEdit(page.Baseline, "pane", &p.Pane, page.Pane)
+	applyEdit(page.Baseline, "plain", &p.Plain, page.Plain)
 }
 
 func (v settingsHandler) showMailSettings() error {
@@ -137,6 +176,7 @@ func (v settingsHandler) showMailSettings() error {
 	}
 	page := mailPage{Preferences: v.preferences()}
 	page.Main, page.Aliases = v.signatureFields(signatures)
+	page.setBaseline()
 	return v.mailForm(http.StatusOK, page)
 }
 
@@ -169,27 +209,39 @@ func (v settingsHandler) saveMailSettings() error {
 	}
 	page := mailPage{Preferences: v.preferences()}
 	page.Main, page.Aliases = v.signatureFields(signatures)
+	page.Baseline = postedBaseline(f)
+	main := page.Main
 	err = page.Main.read(f)
+	mainEdited := page.Main.edited(f)
+	if mainEdited {
+		main = page.Main
+	}
+	var aliases []signatureField
 	for i := range page.Aliases {
 		err = cmp.Or(err, page.Aliases[i].read(f))
-	}
-	change := func(p *account.Preferences) {
-		p.Name, p.Signature, p.Language, p.Zone = f.Get("name"), page.Main.Text, f.Get("language"), f.Get("zone")
-		p.Conversations, p.Undo = f.Get("conversations") != "", undo
-		p.Pane, p.Plain = f.Get("pane") != "", f.Get("plain") != ""
-		if f.Has("translation") { // the form of an earlier version has no such field
-			p.Translation = f.Get("translation")
+		if page.Aliases[i].edited(f) {
+			aliases = append(aliases, page.Aliases[i])
 		}
 	}
-	change(&page.Preferences)
-	if err == nil {
-		err = v.user().CheckSignatures(v.r.Context(), page.Main.Signature, aliasSignatures(page.Aliases))
+	page.Name, page.Language, page.Zone = f.Get("name"), f.Get("language"), f.Get("zone")
+	page.Conversations, page.Undo = f.Get("conversations") != "", undo
+	page.Pane, page.Plain = f.Get("pane") != "", f.Get("plain") != ""
+	if f.Has("translation") { // the form of an earlier version has no such field
+		page.Translation = f.Get("translation")
 	}
 	if err == nil {
-		err = v.user().UpdatePreferences(v.r.Context(), change)
+		err = v.user().CheckSignatures(v.r.Context(), main.Signature, aliasSignatures(aliases))
 	}
 	if err == nil {
-		err = v.saveSignatures(page.Main, page.Aliases)
+		err = v.user().UpdatePreferences(v.r.Context(), func(p *account.Preferences) {
+			page.applyEdits(p)
+			if mainEdited {
+				p.Signature = main.Text
+			}
+		})
+	}
+	if err == nil {
+		err = v.saveSignatures(main, aliases)
 	}
 	if problem, ok := settingsProblem(v.lang, err); ok {
 		page.Problem = problem.Text
@@ -198,7 +250,7 @@ func (v settingsHandler) saveMailSettings() error {
 	if err != nil {
 		return err
 	}
-	v.lang = chosenLanguage(v.r, page.Translation)
+	v.lang = chosenLanguage(v.r, v.preferences().Translation)
 	return v.saved(v.lang.T("Settings saved."))
 }
 

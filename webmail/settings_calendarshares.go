@@ -129,6 +129,9 @@ func (v calendarSharesHandler) change() error {
 
 // end needs no password, so that nothing delays locking someone out.
 func (v calendarSharesHandler) end(id string) error {
+	if err := v.s.cfg.Directory.CatchUp(v.r.Context()); err != nil { // another node may have just granted access
+		return err
+	}
 	shares := v.shares()
 	if i := slices.IndexFunc(shares, func(s directory.CalendarShare) bool { return calendarShareID(s) == id }); i >= 0 {
 		err := v.s.cfg.CalendarSharing.UnshareCalendar(v.r.Context(), v.account, v.client.Remote, shares[i])

@@ -2,6 +2,7 @@ package webmail
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,21 +20,32 @@ type forwardingPage struct {
 	KeepCopy bool
 	Locked   string // why the user cannot change the setting, if so
 	Problem  string
+	Baseline baseline
+}
+
+func forwardingBaseline(f directory.Forwarding) baseline {
+	return newBaseline(map[string]any{"to": strings.ToLower(fmt.Sprint(f.To)), "copy": f.KeepCopy || len(f.To) == 0})
+}
+
+// storedForwarding returns the forwarding with the addresses that the form shows, and all of its targets.
+func (v securityHandler) storedForwarding() (directory.Forwarding, []directory.Target, error) {
+	c, err := v.s.cfg.Directory.Credentials(v.r.Context(), v.account.Address)
+	if err != nil {
+		return directory.Forwarding{}, nil, err
+	}
+	targets, err := v.s.cfg.Directory.ForwardTargets(&c)
+	f := c.Forwarding()
+	f.To = directory.Editable(targets)
+	return f, targets, err
 }
 
 func (v securityHandler) showForwarding() error {
 	dir := v.s.cfg.Directory
-	c, err := dir.Credentials(v.r.Context(), v.account.Address)
+	f, targets, err := v.storedForwarding()
 	if err != nil {
 		return err
 	}
-	f := c.Forwarding()
-	targets, err := dir.ForwardTargets(&c)
-	if err != nil {
-		return err
-	}
-	f.To = directory.Editable(targets)
-	page := forwardingPage{KeepCopy: f.KeepCopy || len(f.To) == 0}
+	page := forwardingPage{KeepCopy: f.KeepCopy || len(f.To) == 0, Baseline: forwardingBaseline(f)}
 	switch {
 	case f.SetBy == directory.SetBySource:
 		page.Locked = v.lang.T("Your forwarding is managed by your administrator.")
@@ -55,7 +67,7 @@ func (v securityHandler) showForwarding() error {
 			page.Problem = v.lang.T("Your mail is not forwarded to {address}, because that account has been removed.", t.Address.String())
 		}
 	}
-	if len(f.To) > 0 && f.SetBy == directory.SetByUser && dir.SendHold(c.ID).Active() {
+	if len(f.To) > 0 && f.SetBy == directory.SetByUser && dir.SendHold(v.account.ID).Active() {
 		page.Problem = v.lang.T("Your mail is not forwarded while your outbound mail is on hold. It stays in your mailbox.")
 	}
 	return v.renderWithConfirmation(http.StatusOK, "settings-forwarding", page)
@@ -66,6 +78,7 @@ func (v securityHandler) saveForwarding() error {
 		return err
 	}
 	page := forwardingPage{To: v.r.PostForm.Get("to"), Shown: v.r.PostForm.Get("shown"), KeepCopy: v.r.PostForm.Get("copy") != ""}
+	page.Baseline = postedBaseline(v.r.PostForm)
 	reject := func(problem string) error {
 		page.Problem = problem
 		return v.renderWithConfirmation(http.StatusBadRequest, "settings-forwarding", page)
@@ -88,13 +101,22 @@ func (v securityHandler) saveForwarding() error {
 			return reject(reason)
 		}
 	}
-	if stale, err := v.reassignedForward(page.Shown, f.To); err != nil {
+	if err := v.s.cfg.Directory.CatchUp(v.r.Context()); err != nil { // another node may have changed it
 		return err
-	} else if !stale.IsZero() {
+	}
+	stored, targets, err := v.storedForwarding()
+	if err != nil {
+		return err
+	}
+	if stale := reassignedForward(targets, page.Shown, f.To); !stale.IsZero() {
+		page.Baseline = forwardingBaseline(stored)
 		page.Shown = ""
 		return reject(v.lang.T("{address} now belongs to someone else. Delete the address, or save again to forward to its new owner.", stale.String()))
 	}
-	err := v.s.cfg.Directory.SetForwarding(v.r.Context(), v.account.Address, f)
+	if err := page.Baseline.requireCurrent(forwardingBaseline(stored), forwardingBaseline(f)); err != nil {
+		return err
+	}
+	err = v.s.cfg.Directory.SetForwarding(v.r.Context(), v.account.Address, f)
 	switch {
 	case errors.As(err, new(covey.Bound)):
 		return reject(v.lang.T("Not saved: {reason}", v.lang.Error(err, "")))
@@ -108,16 +130,11 @@ func (v securityHandler) saveForwarding() error {
 
 // reassignedForward returns one of the addresses that got a new owner after the form showed it, or the
 // zero Address.
-func (v securityHandler) reassignedForward(shown string, to []covey.Address) (covey.Address, error) {
-	c, err := v.s.cfg.Directory.Credentials(v.r.Context(), v.account.Address)
-	if err != nil {
-		return covey.Address{}, err
-	}
-	targets, err := v.s.cfg.Directory.ForwardTargets(&c)
+func reassignedForward(targets []directory.Target, shown string, to []covey.Address) covey.Address {
 	for _, t := range targets {
 		if t.Reassigned && slices.Contains(to, t.Address) && slices.Contains(strings.Split(shown, ", "), t.Address.String()) {
-			return t.Address, nil
+			return t.Address
 		}
 	}
-	return covey.Address{}, err
+	return covey.Address{}
 }

@@ -131,6 +131,9 @@ func (v securityHandler) changePasswords() error {
 	case "add":
 		return v.addAppPassword()
 	case "remove":
+		if err := v.s.cfg.Directory.CatchUp(v.r.Context()); err != nil { // another node may have just created it
+			return err
+		}
 		if err := v.s.cfg.Logon.RemoveAppPassword(v.r.Context(), v.account, v.r.PostForm.Get("name")); err != nil {
 			return err
 		}

@@ -31,15 +31,18 @@ type sharingPage struct {
 	Shared    []sharedLink // the mailboxes shared with the user
 	Locked    string       // why the user cannot change anything, if so
 
-	Form    delegateRow // the values in the form
-	Editing bool        // the form is for an existing delegate
-	Problem string
+	Form     delegateRow // the values in the form
+	Editing  bool        // the form is for an existing delegate
+	Problem  string
+	Baseline baseline
 }
 
 type delegateRow struct {
 	Address string
 	directory.Rights
 }
+
+func (d delegateRow) baseline() baseline { return newBaseline(map[string]any{"rights": d.Rights}) }
 
 // Access describes the delegate's rights.
 func (d delegateRow) Access(lang *i18n.Language) string { return accessLabel(lang, d.Rights) }
@@ -82,6 +85,7 @@ func (v securityHandler) showSharing() error {
 	page := sharingPage{Delegates: rows}
 	if i := findDelegate(rows, v.r.FormValue("edit")); i >= 0 {
 		page.Form, page.Editing = rows[i], true
+		page.Baseline = rows[i].baseline()
 	}
 	return v.renderSharing(http.StatusOK, page)
 }
@@ -102,6 +106,9 @@ func (v securityHandler) changeSharing() error {
 	if reason := v.sharingLocked(); reason != "" {
 		return userError{Status: http.StatusServiceUnavailable, Text: reason}
 	}
+	if err := v.s.cfg.Directory.CatchUp(v.r.Context()); err != nil { // another node may have just granted access
+		return err
+	}
 	rows, err := v.delegates()
 	if err != nil {
 		return err
@@ -118,7 +125,14 @@ func (v securityHandler) changeSharing() error {
 		}
 		return v.saved(v.lang.T("{address} no longer has access to your mailbox.", rows[i].Address))
 	}
-	page := sharingPage{Delegates: rows, Form: entered, Editing: i >= 0}
+	page := sharingPage{Delegates: rows, Form: entered, Editing: i >= 0, Baseline: postedBaseline(form)}
+	var stored baseline
+	if page.Editing {
+		stored = rows[i].baseline()
+	}
+	if err := page.Baseline.requireCurrent(stored, entered.baseline()); err != nil {
+		return err
+	}
 	if page.Problem, err = v.share(&page); err != nil {
 		return err
 	}

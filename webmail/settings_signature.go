@@ -53,6 +53,20 @@ func (f *signatureField) read(form url.Values) (err error) {
 	return err
 }
 
+func (f signatureField) baseline() baseline {
+	return newBaseline(map[string]any{f.Name: f.trimmedText(), "html:" + f.Name: f.HTML, "none:" + f.Name: f.None()})
+}
+
+// edited reports whether the signature, once read from a form, differs from what the form showed.
+func (f signatureField) edited(form url.Values) bool {
+	shown := postedBaseline(form)
+	reformatted := form.Has("html:"+f.Name) && shown.edited("html:"+f.Name, f.HTML)
+	return reformatted || shown.edited(f.Name, f.trimmedText()) || shown.edited("none:"+f.Name, f.None())
+}
+
+// trimmedText returns the text without the trailing white space that is never stored.
+func (f signatureField) trimmedText() string { return strings.TrimRight(f.Text, "\n ") }
+
 // signatureFields returns the fields of the mail settings form.
 func (v settingsHandler) signatureFields(s account.Signatures) (main signatureField, aliases []signatureField) {
 	for _, a := range v.user().Aliases() {

@@ -21,7 +21,35 @@ type vacationPage struct {
 	Subject, Text       string
 	Problem             string
 	MaxSubject, MaxText int
+
+	Baseline              baseline
+	ShownFirst, ShownLast string // Begin and End when the form was opened, in RFC 3339 format
 }
+
+// applyEdits copies the values that the user edited from posted to stored.
+func (page *vacationPage) applyEdits(stored *rules.Vacation, posted rules.Vacation, zone *time.Location) {
+	applyEdit(page.Baseline, "on", &stored.On, posted.On)
+	applyEdit(page.Baseline, "subject", &stored.Subject, posted.Subject)
+	applyEdit(page.Baseline, "text", &stored.Text, posted.Text)
+	if page.Baseline == "" || page.First != shownDay(page.ShownFirst, zone) {
+		stored.From = posted.From
+	}
+	if page.Baseline == "" || page.Last != shownDay(page.ShownLast, zone) {
+		stored.Until = posted.Until
+	}
+}
+
+// shownDay returns the date that a browser showed for a time. A baseline cannot hold it, because the
+// browser's zone is unknown until the form is posted.
+func shownDay(at string, zone *time.Location) string {
+	t, err := time.Parse(time.RFC3339, at)
+	if err != nil {
+		return ""
+	}
+	return t.In(zone).Format(time.DateOnly)
+}
+
+var errVacationOver = errors.New("the last day is in the past")
 
 func (v settingsHandler) showVacation() error {
 	reply, err := v.user().Vacation(v.r.Context())
@@ -29,13 +57,16 @@ func (v settingsHandler) showVacation() error {
 		return err
 	}
 	page := vacationPage{On: reply.On, Subject: reply.Subject, Text: reply.Text}
+	page.Baseline = newBaseline(map[string]any{"on": reply.On, "subject": reply.Subject, "text": textclean.Lines(reply.Text)})
 	zone := v.renderer().zone
 	if !reply.From.IsZero() {
 		page.Begin, page.First = reply.From, reply.From.In(zone).Format(time.DateOnly)
+		page.ShownFirst = page.Begin.Format(time.RFC3339)
 	}
 	if !reply.Until.IsZero() {
 		page.End = reply.Until.Add(-time.Second)
 		page.Last = page.End.In(zone).Format(time.DateOnly)
+		page.ShownLast = page.End.Format(time.RFC3339)
 	}
 	return v.vacationForm(page)
 }
@@ -57,6 +88,7 @@ func (v settingsHandler) saveVacation() error {
 	page := vacationPage{
 		On: form.Get("on") != "", First: strings.TrimSpace(form.Get("first")), Last: strings.TrimSpace(form.Get("last")),
 		Subject: textclean.Line(form.Get("subject"), submission.MaxSubject), Text: textclean.Lines(form.Get("text")),
+		Baseline: postedBaseline(form), ShownFirst: form.Get("shown-first"), ShownLast: form.Get("shown-last"),
 	}
 	reply := rules.Vacation{On: page.On, Subject: page.Subject, Text: page.Text}
 	zone := v.zone(form.Get("zone"))
@@ -70,18 +102,25 @@ func (v settingsHandler) saveVacation() error {
 		page.Problem = v.lang.T("Enter dates in the format 2024-12-31.")
 		return v.vacationForm(page)
 	}
-	if reply.On && last && !reply.Until.After(v.s.cfg.Now()) {
+	var merged rules.Vacation
+	err := v.user().UpdateVacation(v.r.Context(), func(stored *rules.Vacation) error {
+		page.applyEdits(stored, reply, zone)
+		merged = *stored
+		if merged.On && !merged.Until.IsZero() && !merged.Until.After(v.s.cfg.Now()) {
+			return errVacationOver
+		}
+		return nil
+	})
+	switch {
+	case errors.Is(err, errVacationOver):
 		page.Problem = v.lang.T("The last day is in the past.")
 		return v.vacationForm(page)
-	}
-	if _, err := reply.Encode(); errors.As(err, new(covey.Bound)) {
+	case errors.As(merged.Check(), new(covey.Bound)):
 		page.Problem = v.lang.Error(err, "")
 		return v.vacationForm(page)
-	}
-	if err := v.user().SetVacation(v.r.Context(), reply); err != nil {
+	case err != nil:
 		return err
-	}
-	if reply.On {
+	case merged.On:
 		return v.saved(v.lang.T("The vacation reply is on."))
 	}
 	return v.saved(v.lang.T("The vacation reply is off."))
@@ -116,8 +155,10 @@ func (v settingsHandler) endVacation() error {
 	}
 	reply, err := v.user().Vacation(v.r.Context())
 	if err == nil && reply.On {
-		reply.On = false
-		err = v.user().SetVacation(v.r.Context(), reply)
+		err = v.user().UpdateVacation(v.r.Context(), func(stored *rules.Vacation) error {
+			stored.On = false
+			return nil
+		})
 	}
 	if err != nil {
 		return err

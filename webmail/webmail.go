@@ -196,6 +196,7 @@ type Server struct {
 	downloadLimiter *keylimit.Limiter[covey.AccountID]
 	exportLimiter   *keylimit.Limiter[covey.AccountID]
 	largeLimiter    *keylimit.Limiter[covey.AccountID] // one large request per account; see largeRequest
+	settingsLimiter *keylimit.Limiter[covey.AccountID] // see serialized
 
 	submission *submission.Service
 
@@ -218,6 +219,7 @@ func New(cfg Config) (*Server, error) {
 		pageLimiter:     keylimit.New[covey.AccountID](maxAccountRequests, requestQueueTimeout),
 		downloadLimiter: keylimit.New[covey.AccountID](maxAccountRequests, downloadQueueTimeout),
 		exportLimiter:   keylimit.New[covey.AccountID](maxAccountExports, time.Second),
+		settingsLimiter: keylimit.New[covey.AccountID](1, requestQueueTimeout),
 		largeLimiter:    keylimit.New[covey.AccountID](1, requestQueueTimeout),
 
 		bulkSearchTimeout: bulkSearchTimeout,

@@ -293,4 +293,13 @@ func (s *editorSession) testSignature(t *testing.T) {
 		"a":                            "+1 202 555 0142,www.example.org",
 		"[style*=border-left] [color='#666666'][style*='12px']": "Purchasing, Example Furniture",
 	})
+
+	// The editor must post an untouched signature as it was shown, or it would replace another tab's.
+	for _, name := range []string{"Second", "Third"} {
+		s.navigate(t, s.url+"/settings/mail")
+		s.value(t, `void fetch("", {method: "POST", body: new URLSearchParams({undo: 0, signature: "`+name+`\n\n  Sales  team"})}).then(() => window.posted = true)`)
+		s.await(t, `window.posted`)
+		s.click(t, "main button.main")
+		s.await(t, `!window.posted&&`+richField+`?.textContent.includes("`+name+`")`)
+	}
 }

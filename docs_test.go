@@ -118,10 +118,22 @@ func TestDocsIndexListsEveryPage(t *testing.T) {
 	const indexPath = "docs/README.md"
 	index := strings.Join(proseLines(t, indexPath), "\n")
 	eachFile(t, ".md", func(doc string) {
-		if page, ok := strings.CutPrefix(doc, "docs/"); ok && doc != indexPath && !strings.Contains(index, "]("+page+")") {
+		page, inManual := strings.CutPrefix(doc, "docs/")
+		if !inManual || doc == indexPath || isPointerPage(t, doc) {
+			return
+		}
+		if !strings.Contains(index, "]("+page+")") {
 			t.Errorf("%s does not link to %s", indexPath, page)
 		}
 	})
+}
+
+// isPointerPage reports whether a file is a single line that says where its text has moved. Such
+// a file exists because a released version prints its path.
+func isPointerPage(t *testing.T, path string) bool {
+	t.Helper()
+	text := strings.TrimSpace(strings.Join(proseLines(t, path), "\n"))
+	return strings.HasPrefix(text, "Moved to ") && !strings.Contains(text, "\n")
 }
 
 // TestArchitectureListsEveryPackage compares the package tables with the tree. A row that names a

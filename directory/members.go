@@ -51,7 +51,7 @@ func (s *Service) Pin(id covey.NodeID) (ed25519.PublicKey, bool) {
 func (s *Service) CheckDisk(id covey.NodeID, stamp covey.DiskStamp) error {
 	if n, ok := s.state.viewCluster().known[id]; ok && !stamp.Follows(n.Stamp) {
 		return covey.Errorf(covey.Denied, "the disk of node %s is older than the state the cluster last saw, so it was restored from a backup or cloned; "+
-			"see \"A disk was rolled back\" in docs/guides/troubleshooting.md", id)
+			"see \"A disk was rolled back\" in docs/guides/recovery.md", id)
 	}
 	return nil
 }

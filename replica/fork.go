@@ -100,6 +100,6 @@ func (g *group) contradicted(start position, entries []*raftpb.Entry) bool {
 func (l *loop) stopForked(g *group, leader covey.NodeID) {
 	g.fail(covey.Errorf(covey.Conflict,
 		"this replica has committed entries (up to index %d, term %d) that its leader %s does not have: the nodes run on disk copies of different ages; "+
-			"see docs/guides/troubleshooting.md, \"A replica is ahead of its leader\"", g.lastCommitted.index, g.lastCommitted.term, leader))
+			"see docs/guides/recovery.md, \"A replica is ahead of its leader\"", g.lastCommitted.index, g.lastCommitted.term, leader))
 	l.retire(g)
 }

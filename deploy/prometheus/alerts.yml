@@ -67,7 +67,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} cannot reach the main node'
-          description: 'Start the main node. If it is lost, see "When the main node fails" in docs/guides/two-servers.md.'
+          description: 'Start the main node. If it is lost, see "When the main node fails" in docs/guides/recovery.md.'
       - alert: CoveyHistoryConflict
         expr: covey_history_conflicts > 0
         labels: {severity: critical}

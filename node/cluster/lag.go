@@ -197,7 +197,7 @@ func (n *Member) Explain(l Lag) string {
 	case !n.links.Connected(l.Node) && successor != "":
 		return what + successor
 	case !n.links.Connected(l.Node):
-		return what + "it is not responding; start it, or see docs/guides/troubleshooting.md, \"A node is down\""
+		return what + "it is not responding; start it, or see docs/guides/recovery.md, \"A node is down\""
 	case n.links.DiskFull(l.Node):
 		return what + "its disk is full; free space there, or give it a larger disk"
 	case n.outdated(l.Node):

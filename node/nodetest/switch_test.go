@@ -82,7 +82,7 @@ func TestSwitch(t *testing.T) {
 	checkDenied(t, err, "is not ")
 }
 
-// The procedure of docs/reference/standby.md, with more shards than switch at a time.
+// The procedure of docs/guides/two-servers.md, with more shards than switch at a time.
 func TestPairRestartsWithoutOutage(t *testing.T) {
 	takesLong(t)
 	c, main, standby := startedPair(t, Options{Shards: 20})

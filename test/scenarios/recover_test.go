@@ -11,8 +11,8 @@ import (
 	"github.com/covey-mail/covey/test/process"
 )
 
-// The commands of "Recovering from a lost majority" in docs/guides/backup.md, and of
-// "Restoring a snapshot" in docs/guides/snapshots.md.
+// The commands of "Recovering from a lost majority" in docs/guides/recovery.md, and of
+// "Restoring a snapshot" in docs/guides/recovery.md.
 func TestRecoverCommands(t *testing.T) {
 	dir, err := os.MkdirTemp("", "covey") // short enough for Unix sockets
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/covey-mail/covey/test/process"
 )
 
-// The command of "Takeover" in docs/reference/standby.md.
+// The command of "When the main node fails" in docs/guides/recovery.md.
 func TestTakeoverCommand(t *testing.T) {
 	dir, err := os.MkdirTemp("", "covey") // short enough for Unix sockets
 	if err != nil {

@@ -17,7 +17,7 @@ func (r *Record) Err() error {
 		fix = "run `covey cluster takeover` on the other node if that is still a standby, and then `covey cluster rejoin` here"
 	}
 	return covey.Errorf(covey.Denied, "the disk of this node %s, according to node %s: it was rolled back, so this node must not serve mail. "+
-		"Do not empty it, because it may have accepted mail since: %s (for other repairs, see \"A disk was rolled back\" in docs/guides/troubleshooting.md)", staleStampText, r.RolledBack, fix)
+		"Do not empty it, because it may have accepted mail since: %s (for other repairs, see \"A disk was rolled back\" in docs/guides/recovery.md)", staleStampText, r.RolledBack, fix)
 }
 
 // Explain describes a conflict and its repair. name is how the operator knows the other node.
@@ -53,7 +53,7 @@ func (c Conflict) describe(name string) string {
 func (c *Checker) advise(conflict Conflict, name string) string {
 	const emptied = " with an empty data directory, [cluster] join and the cluster secret"
 	joinEmpty := "start " + name + emptied
-	const acceptOlder = "follow \"Restoring a cluster from snapshots\" in docs/guides/snapshots.md with the disks as they are"
+	const acceptOlder = "follow \"Restoring a cluster from snapshots\" in docs/guides/recovery.md with the disks as they are"
 	roles := c.engine.Directory.Standbys()
 	main := roles.Pair.Main
 	if voters := c.engine.voters(); main == 0 && len(voters) == 1 && len(roles.Permanent) > 0 {

@@ -173,7 +173,7 @@ func (c *Cluster) Refusal(addr string) error {
 	case c.Stalled:
 		return covey.Errorf(covey.Unavailable, "the cluster at %s does not work without this node: start its other nodes. "+
 			"If that is not enough, first run covey cluster takeover there if it is a standby, or else covey cluster recover; "+
-			"if only this node has some shards, see docs/reference/rejoin.md", addr)
+			"if only this node has some shards, see \"A disk was rolled back\" in docs/guides/recovery.md", addr)
 	}
 	return nil
 }

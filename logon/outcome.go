@@ -15,7 +15,7 @@ import (
 type LoginOutcome struct {
 	From    netip.Prefix // an IPv4 address or IPv6 /64; invalid if the address is unknown
 	User    string       // the rate limiter's key; at most MaxOutcomeUser bytes
-	Success bool         // the password was correct, so From is now a known address of User
+	Success bool         // From is a known address of User, because a password was correct
 }
 
 // MaxOutcomeUser is the maximum length of LoginOutcome.User, in bytes. Longer names belong to no
@@ -109,7 +109,7 @@ func (l *rateLimiter) countRemote(p pair, success bool, now time.Time) {
 		return
 	}
 	t := l.newAttempt(p)
-	l.addScramWindow(t) // an outcome does not name its mechanism
+	l.markHidden(t)
 	l.count(t, 0, now)
 	l.countDelay(p.from, now)
 }

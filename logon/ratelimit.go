@@ -23,7 +23,7 @@ type rateLimiter struct {
 	accounts *recent.Map[string, *window] // failures from addresses that have never logged in to the account
 	known    *recent.Map[pair, *window]   // failures from addresses that have logged in to the account before
 	scram    *recent.Map[pair, *window]   // failures that used SCRAM, or may have; see scramShare
-	guesses  *recent.Map[pair, recentGuesses]
+	failures *recent.Map[pair, pairFailures]
 
 	// delays holds the failures of each address including repeats, so that the delay of a reply does
 	// not reveal whether someone else has tried the same password.
@@ -108,7 +108,8 @@ type attempt struct {
 	known    *window // the pair's window; nil if the address is not known to the account
 	account  *window // the account's window; nil if the address is known to it
 	addr     *window
-	scram    *window   // nil unless the attempt may use SCRAM
+	hidden   bool      // this node does not see the password: the attempt uses SCRAM, or another node
+	scram    *window   // nil unless the password is hidden and the address is not known to the account
 	windows  []*window // the windows in which the attempt is pending
 	enforced []*window // the subset of windows that can reject the attempt
 }
@@ -120,7 +121,7 @@ func newRateLimiter(perAddr, perDay, entries int) *rateLimiter {
 		accounts: recent.New[string, *window](entries),
 		known:    recent.New[pair, *window](entries),
 		scram:    recent.New[pair, *window](entries),
-		guesses:  recent.New[pair, recentGuesses](entries),
+		failures: recent.New[pair, pairFailures](entries),
 		delays:   recent.New[netip.Prefix, *window](entries),
 	}
 }
@@ -161,13 +162,24 @@ func (l *rateLimiter) begin(ctx context.Context, from netip.Addr, n loginName, n
 // A busyWindow holds the channels of a window whose pending attempts could reach its limit.
 type busyWindow struct{ queue, done chan struct{} }
 
+// busy returns the channels on which to wait for one of the window's pending attempts.
+func (w *window) busy() busyWindow {
+	if w.done == nil {
+		w.done = make(chan struct{})
+	}
+	if w.queue == nil {
+		w.queue = make(chan struct{}, 1)
+	}
+	return busyWindow{w.queue, w.done}
+}
+
 // admit returns a new attempt, a window to wait for before calling again, or a Limit error.
 func (l *rateLimiter) admit(from netip.Addr, n loginName, now time.Time) (*attempt, busyWindow, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.newAttempt(pair{history.Place(from), n.key})
 	if n.scram {
-		l.addScramWindow(t)
+		l.markHidden(t)
 	}
 	for _, w := range t.enforced {
 		if w == t.scram && w.full(now) {
@@ -177,15 +189,12 @@ func (l *rateLimiter) admit(from netip.Addr, n loginName, now time.Time) (*attem
 			return nil, busyWindow{}, w.limitError(now)
 		}
 	}
+	if wait, err := l.checkReserve(t, now); err != nil || wait.done != nil {
+		return nil, wait, err
+	}
 	for _, w := range t.enforced {
 		if len(w.failures)+w.pending >= w.limit {
-			if w.done == nil {
-				w.done = make(chan struct{})
-			}
-			if w.queue == nil {
-				w.queue = make(chan struct{}, 1)
-			}
-			return nil, busyWindow{w.queue, w.done}, nil
+			return nil, w.busy(), nil
 		}
 	}
 	for _, w := range t.windows {
@@ -205,11 +214,12 @@ func (l *rateLimiter) newAttempt(p pair) *attempt {
 	return &attempt{pair: p, addr: addr, account: account, windows: both, enforced: both}
 }
 
-// addScramWindow limits an attempt to its account's share of the address's allowance. A known pair does
-// not depend on that allowance, so it may go on, and its further failures count only for itself.
-func (l *rateLimiter) addScramWindow(t *attempt) {
-	t.scram = loadOrCreate(l.scram, t.pair, window{span: time.Minute, limit: max(1, (l.perAddr-1)/scramShare)})
+// markHidden records that this node does not see an attempt's password, and limits the attempt to its
+// account's share of the address's allowance. A known pair does not depend on that allowance.
+func (l *rateLimiter) markHidden(t *attempt) {
+	t.hidden = true
 	if t.known == nil {
+		t.scram = loadOrCreate(l.scram, t.pair, window{span: time.Minute, limit: max(1, (l.perAddr-1)/scramShare)})
 		t.windows = append(t.windows, t.scram)
 		t.enforced = t.windows
 	}
@@ -274,12 +284,18 @@ func (l *rateLimiter) fail(t *attempt, guess uint64, now time.Time) (failures in
 // count records a failure in the windows that have not seen its password, and reports whether it
 // counted against the account.
 func (l *rateLimiter) count(t *attempt, guess uint64, now time.Time) bool {
-	guesses, _ := l.guesses.Load(t.pair)
-	isNew := guesses.add(guess)
-	l.guesses.Store(t.pair, guesses)
-	if isNew {
+	past, _ := l.failures.Load(t.pair)
+	isNew := past.guesses.add(guess)
+	// The address's limit never stops a known pair, so this allows no further guesses.
+	exempt := t.known != nil && past.mayHideRepeat(t, now)
+	if isNew && !exempt {
 		t.countForAddress(now)
+		past.countedAt = now
 	}
+	if !t.hidden {
+		past.seenAt = now
+	}
+	l.failures.Store(t.pair, past)
 	switch {
 	case t.known != nil && isNew:
 		t.known.add(now)
@@ -292,12 +308,9 @@ func (l *rateLimiter) count(t *attempt, guess uint64, now time.Time) bool {
 	return false
 }
 
-// countForAddress records a failure in the window of the attempt's address. See addScramWindow.
+// countForAddress records a failure in the window of the attempt's address.
 func (t *attempt) countForAddress(now time.Time) {
 	if t.scram != nil {
-		if t.known != nil && t.scram.full(now) {
-			return
-		}
 		t.scram.add(now)
 	}
 	t.addr.add(now)

@@ -26,7 +26,8 @@
 // recently. An evicted known address is restored from the login history.
 //
 // A wrong password that is repeated for the same account counts once on each node that sees it (see
-// recentGuesses). SCRAM hides the password, and has another limit instead (see scramShare).
+// recentGuesses). SCRAM hides the password, and has another limit instead (see scramShare). Repeats that
+// a node cannot recognize leave part of the address's allowance to other accounts (see checkReserve).
 //
 // Nodes notify each other of failures and newly known addresses after a short delay (see
 // LoginOutcome). The limits therefore apply to the whole cluster, except for simultaneous attempts.
@@ -358,6 +359,9 @@ func (s *Service) runAttempt(ctx context.Context, c Conn, n loginName, pass stri
 func (s *Service) countGuess(t *attempt, pass string) int {
 	failures, share := s.limiter.fail(t, s.verified.fingerprint(pass), s.cfg.Now())
 	if share {
+		if t.known != nil { // a restarted node has forgotten that, and a client with an old password never succeeds
+			s.share(t.pair, true)
+		}
 		s.share(t.pair, false)
 	}
 	return failures

@@ -161,13 +161,14 @@ func (m *Mover) mergeObjects(ctx context.Context, v move) error {
 	to := collection.Open(transfer.Objects{Client: m.cfg.Mail, Account: v.destination()})
 	o := collection.MergeOptions{KeepDeletions: true, Report: func(r collection.Merged) error { return r.Err }}
 	merged, err := to.Merge(ctx, from, o)
-	if err != nil || merged.Added+merged.Different == 0 {
+	if err != nil {
 		return err
 	}
-	m.cfg.Logger.Warn("merged the events and contacts of a stray copy of an account",
-		"account", uint64(v.account), "added", merged.Added, "discarded_versions", merged.Different)
-	o.DryRun = true
-	missing, err := to.Merge(ctx, from, o)
+	if merged.Added+merged.Different > 0 {
+		m.cfg.Logger.Warn("merged the events and contacts of a stray copy of an account",
+			"account", uint64(v.account), "added", merged.Added, "discarded_versions", merged.Different)
+	}
+	missing, err := to.Compare(ctx, from, o)
 	if missing.Added > 0 {
 		return covey.Errorf(covey.Corrupt, "after the merge, shard %d lacks %d of the stray copy's events and contacts", v.to, missing.Added)
 	}

@@ -49,12 +49,16 @@ func (j *job) copyCollections(ctx context.Context) error {
 func (j *job) mergeCollections(ctx context.Context, state directory.CopyState) (collection.MergeReport, error) {
 	j.State = state
 	from := collection.Open(j.objectsOf(j.from.Account))
-	return collection.Open(j.objectsOf(j.to)).Merge(ctx, from, collection.MergeOptions{
+	to := collection.Open(j.objectsOf(j.to))
+	o := collection.MergeOptions{
 		Rename:  j.renameCollection,
 		Replace: func(source, current *collection.Entry) bool { return !source.Modified().Before(current.Modified()) },
-		DryRun:  state != directory.CopyCopying,
 		Report:  func(collection.Merged) error { return j.advance(ctx, 0) },
-	})
+	}
+	if state == directory.CopyCopying {
+		return to.Merge(ctx, from, o)
+	}
+	return to.Compare(ctx, from, o)
 }
 
 // renameCollection keeps a copy apart from the colleague's own collections, and from those of an earlier

@@ -3,8 +3,10 @@ package queues
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/restorehold"
 	"github.com/covey-mail/covey/node/admin"
@@ -50,6 +52,34 @@ func (s *Service) explainHold(desc *admin.Outgoing, m *storage.OutgoingMessage) 
 			r.Next = nil
 		}
 	}
+}
+
+// dropHeld removes the recipients that wait for the hold of the cluster or of an account to end. A retry
+// has ended their backoff, but does not send them.
+func (s *Service) dropHeld(ctx context.Context, list []storage.OutgoingMessage) []storage.OutgoingMessage {
+	dir := s.cfg.Directory
+	clusterHeld := dir.OutboundHold().Held
+	onHold := func(id covey.AccountID) bool { return dir.SendHold(id).Active() }
+	for i := range list {
+		m := &list[i]
+		m.Recipients = slices.DeleteFunc(m.Recipients, func(rcpt storage.OutgoingRecipient) bool {
+			if rcpt.State != storage.Waiting { // taken from a dead node, which the operator must be warned of
+				return false
+			}
+			byCluster := clusterHeld && s.leavesCluster(ctx, &rcpt)
+			return byCluster || slices.ContainsFunc(outbound.Holders(m, &rcpt, dir.Local), onHold)
+		})
+	}
+	return slices.DeleteFunc(list, func(m storage.OutgoingMessage) bool { return len(m.Recipients) == 0 })
+}
+
+// leavesCluster reports whether a recipient is external, or on the old server of a split domain.
+func (s *Service) leavesCluster(ctx context.Context, rcpt *storage.OutgoingRecipient) bool {
+	if rcpt.Forward.Member == 0 {
+		return !s.cfg.Directory.Local(rcpt.Domain)
+	}
+	a, err := s.cfg.Directory.ByID(ctx, rcpt.Forward.Member)
+	return err == nil && a.OnOldServer
 }
 
 // holdNote explains a message's own hold, if that could be mistaken for another.

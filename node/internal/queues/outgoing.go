@@ -80,6 +80,10 @@ func (s *Service) localOutgoingPage(ctx context.Context, r admin.OutgoingRequest
 			return page, err
 		}
 	}
+	if r.Change == admin.RetryOutgoing {
+		found = s.dropHeld(ctx, found)
+	}
+	former := s.cfg.Directory.FormerHolds()
 	page = admin.OutgoingPage{Messages: make([]admin.Outgoing, len(found)), Next: next}
 	for i := range found {
 		page.Messages[i] = describeOutgoing(&r, &found[i])
@@ -87,6 +91,7 @@ func (s *Service) localOutgoingPage(ctx context.Context, r admin.OutgoingRequest
 		s.explainSuspended(&page.Messages[i], &found[i])
 		s.explainHold(&page.Messages[i], &found[i])
 		s.explainAuthorHold(&page.Messages[i], &found[i])
+		s.nameHolders(ctx, &r, &page.Messages[i], &found[i], former)
 	}
 	return page, nil
 }

@@ -34,7 +34,8 @@ func (c Config) Host() doctor.Host {
 		Name: c.Node.Hostname, Data: c.Node.Data, Cert: c.TLS.Cert, Key: c.TLS.Key, ACME: c.TLS.ACME,
 		Smarthost: c.Outbound.Smarthost, NoOutbound: c.Outbound.Disabled, DiskReserve: c.Limits.DiskReserve,
 		Clamd: c.Inbound.Clamd, MessageSize: c.Limits.MessageSize,
-		Resolver: c.Outbound.NewResolver, Runs: func() bool { return Runs(c.Node.Data) },
+		LacksJoin: c.foundsWhenEmpty(),
+		Resolver:  c.Outbound.NewResolver, Runs: func() bool { return Runs(c.Node.Data) },
 	}
 	h.Allow, _ = c.Outbound.allowed() // Validated reports the error
 	for _, l := range c.Listen.Addresses() {

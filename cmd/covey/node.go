@@ -125,6 +125,7 @@ func (f moveFlags) move(ctx context.Context, io stdio, op ops.Op[admin.NodeReque
 	}
 	if m.Paired {
 		text += ": the cluster is now a pair, with node " + req.By + " as its standby"
+		f.warnOfMissingJoin(ctx, io)
 	}
 	if !m.Done {
 		text = "started moving " + plural(len(m.Shards), "shard")

@@ -125,6 +125,9 @@ func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Conf
 		fmt.Fprintf(io.err, notJoinedNotice, cfg.Node.Data)
 	}
 	c.recordStart(src, cfg, false)
+	if isNew && len(cfg.Cluster.Join) > 0 {
+		dataFlags{Data: cfg.Node.Data}.warnOfMissingJoin(ctx, io)
+	}
 	return keepRunning(ctx, n, cfg)
 }
 

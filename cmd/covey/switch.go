@@ -26,7 +26,23 @@ func (c *clusterSwitchCmd) Run(ctx context.Context, io stdio) error {
 }
 
 func (c *clusterPairCmd) Run(ctx context.Context, io stdio) error {
-	return c.changeRoles(ctx, io, ops.ClusterPair, c.Main, func(s admin.Switch) bool { return s.InSync })
+	if err := c.changeRoles(ctx, io, ops.ClusterPair, c.Main, func(s admin.Switch) bool { return s.InSync }); err != nil {
+		return err
+	}
+	c.warnOfMissingJoin(ctx, io)
+	return nil
+}
+
+// warnOfMissingJoin is for commands that may have formed a pair.
+func (f dataFlags) warnOfMissingJoin(ctx context.Context, io stdio) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	s, _ := call(ctx, f, ops.NodeStatus, admin.Empty{}) // the command has succeeded, and covey status repeats the warning
+	for _, w := range s.Warnings {
+		if w.Code == admin.CodeJoinMissing {
+			io.warn("%s", oneLine(w.Line()))
+		}
+	}
 }
 
 // changeRoles starts a change of roles. Unless --no-wait is given, it prints the progress until

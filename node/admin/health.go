@@ -21,6 +21,7 @@ const (
 	CodeStandbyBehind Code = "standby_behind"
 	CodeSwitching     Code = "switching"
 	CodeMainDown      Code = "main_down"
+	CodeJoinMissing   Code = "join_missing"
 	CodeEarlyPurge    Code = "early_purge"
 	CodeBackupFailing Code = "backup_failing"
 	CodeBackupPaused  Code = "backup_paused"

@@ -383,6 +383,8 @@ type Peer struct {
 	Level     uint32 `json:"level,omitempty"`      // the highest cluster level that it supports; 0 if the responding node runs an older release
 	HoldsBack bool   `json:"holds_back,omitempty"` // another node supports a higher level, which the cluster cannot reach until this one is upgraded
 
+	LacksJoin bool `json:"lacks_join,omitempty"` // with an empty disk, it would create a new cluster; false if unknown
+
 	Main    bool     `json:"main,omitempty"`    // it is the main node of a pair
 	Standby *Standby `json:"standby,omitempty"` // the state of its copy, if it is a standby
 

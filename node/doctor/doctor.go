@@ -28,6 +28,7 @@ type Host struct {
 	Allow       []netip.Prefix // private networks that count as public
 	Clamd       string         // the address of the virus scanner; may be empty
 	MessageSize int64          // the largest message, in bytes
+	LacksJoin   bool           // with an empty data directory, the node would create a new cluster
 
 	Resolver func() (*mx.Resolver, error)
 	Runs     func() bool // whether a process has the data directory open

@@ -18,12 +18,12 @@ func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, repor
 	defer cancel()
 	var loads map[covey.NodeID]membership.Load
 	var usages map[covey.NodeID]*admin.DiskUsage
-	var health map[covey.NodeID]admin.Health
+	var health map[covey.NodeID]peerHealth
 	var loading sync.WaitGroup
 	loading.Go(func() {
-		health = peers.QueryOthers(ctx, s.cfg.Peers, func(ctx context.Context, m directory.Node) (admin.Health, error) {
+		health = peers.QueryOthers(ctx, s.cfg.Peers, func(ctx context.Context, m directory.Node) (peerHealth, error) {
 			if !s.cfg.Links.Connected(m.ID) {
-				return admin.Health{}, peers.ErrSkipped
+				return peerHealth{}, peers.ErrSkipped
 			}
 			return healthMethod.Call(ctx, s.cfg.Peers, m.ID, admin.Empty{})
 		})
@@ -43,12 +43,15 @@ func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, repor
 			Role:     m.State.String(),
 			State:    "unknown",
 			Since:    s.cfg.Started,
+
+			LacksJoin: health[m.ID].LacksJoin,
 		}
 		if m.State == directory.Active && s.cfg.Directory.Standbys().Has(m.ID) {
 			p.Role = "standby"
 		}
 		if m.ID == s.cfg.Self {
 			load := s.cfg.Load()
+			p.LacksJoin = s.cfg.Settings.LacksJoin
 			p.State = membership.Alive.String()
 			p.Since = s.cfg.Started
 			p.DiskFree = int64(load.DiskFree)
@@ -93,6 +96,12 @@ func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, repor
 	return peers
 }
 
-func (s *Service) serveHealth(ctx context.Context, _ admin.Empty) (admin.Health, error) {
-	return s.Health(ctx), nil
+// A peerHealth is what a node reports about itself to the others. Older versions send only the Health.
+type peerHealth struct {
+	admin.Health
+	LacksJoin bool `json:"lacks_join,omitempty"`
+}
+
+func (s *Service) serveHealth(ctx context.Context, _ admin.Empty) (peerHealth, error) {
+	return peerHealth{Health: s.Health(ctx), LacksJoin: s.cfg.Settings.LacksJoin}, nil
 }

@@ -82,5 +82,5 @@ func New(cfg Config) *Service {
 const (
 	statsMethod     = peers.Method[admin.HistoryRequest, []admin.Point](cluster.MethodStats)
 	diskUsageMethod = peers.Method[admin.Empty, *admin.DiskUsage](cluster.MethodDiskUsage)
-	healthMethod    = peers.Method[admin.Empty, admin.Health](cluster.MethodHealth)
+	healthMethod    = peers.Method[admin.Empty, peerHealth](cluster.MethodHealth)
 )

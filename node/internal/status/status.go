@@ -70,6 +70,7 @@ func (s *Service) Status(ctx context.Context, _ admin.Empty) (admin.Status, erro
 	status.Backup = new(s.cfg.Backups.Status())
 	status.Problems = append(status.Problems, status.Backup.Problems...)
 	s.addStandbyStatus(&status, pair)
+	addJoinWarnings(&status, pair.Pair)
 	s.addWarnings(&status, pair)
 	for _, add := range s.cfg.Subjects {
 		add(ctx, &status)

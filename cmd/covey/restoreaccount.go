@@ -12,6 +12,7 @@ import (
 
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/backup/restore"
+	"github.com/covey-mail/covey/internal/admin/copytarget"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/transfer"
@@ -80,7 +81,14 @@ func (c *restoreCmd) restoreAccount(ctx context.Context, io stdio, src *backup.R
 		Mail: plan.mail, Directory: client.DumpDirectory, To: transfer.Account{ID: plan.to.ID, Shard: plan.to.Shard},
 		SameOwner: plan.sameOwner, DryRun: c.DryRun, Progress: progress.show,
 	})
-	if progress.clear(); err != nil {
+	progress.clear()
+	if !c.DryRun {
+		err = copytarget.Via(client).Check(ctx, plan.to.ID, plan.to.Address, err)
+	}
+	if errors.Is(err, copytarget.ErrRemoved) {
+		return err
+	}
+	if err != nil {
 		return fmt.Errorf("%w; %s restored so far: run the same command again to continue", interrupted(ctx, err), plural(result.Restored, "message"))
 	}
 	if c.JSON {

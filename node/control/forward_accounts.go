@@ -179,7 +179,7 @@ func (s *Server) FindAccount(ctx context.Context, name string) (admin.Found, err
 // removed. With r.Into, it copies them to another account instead. It ignores quotas, and is safe to
 // repeat.
 func (s *Server) Undelete(ctx context.Context, r admin.UndeleteRequest) (admin.Undeleted, error) {
-	return s.undelete.Undelete(ctx, r)
+	return s.backups.Undelete(ctx, r)
 }
 
 // Deleted returns a page of an account's deleted messages and folders.

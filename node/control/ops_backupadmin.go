@@ -19,6 +19,7 @@ func backupOperations(svc *backupadmin.Service, b *backups.Service) []row {
 		newRow(ops.BackupClusters, readsCluster, noRequest(svc.Clusters), nil),
 		newRow(ops.BackupRuns, readsCluster, svc.BackupRuns, nil),
 		newRow(ops.BackupRestore, changesOther, svc.RestoreMail, nil),
+		newRow(ops.Undelete, changesOther, svc.Undelete, undeleteOwn),
 		newRow(ops.BackupSet, changesDirectory, b.Set, nil),
 		newRow(ops.BackupStart, changesDirectory, func(ctx context.Context, _ admin.Empty) (admin.BackupStatus, error) {
 			return b.Request(ctx)

@@ -17,7 +17,6 @@ import (
 func undeleteOperations(svc *undelete.Service) []row {
 	return []row{
 		newRow(ops.FindAccount, reads, byName(svc.FindAccount), checking[admin.Found]((*scope).account, nameOf)),
-		newRow(ops.Undelete, changesOther, svc.Undelete, undeleteOwn),
 		newRow(ops.DeletedList, reads, svc.Deleted, checking[admin.DeletedPage]((*scope).changeMail, deletedName)),
 		newRow(ops.DeletedAccounts, reads, svc.DeletedAccounts, ownDeleted),
 		newRow(ops.DeletedPurge, changesOther, svc.PurgeDeleted, checking[admin.DeletedTotal]((*scope).changeMail, deletedName)),

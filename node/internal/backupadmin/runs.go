@@ -33,5 +33,9 @@ func (s *Service) RestoreMail(ctx context.Context, r admin.BackupRestoreRequest)
 	case found.Current.Migrating: // its UIDs are still assigned by the old server
 		return admin.BackupRestored{}, covey.Errorf(covey.Conflict, "account %s is being migrated; finish the import first", r.Address)
 	}
-	return s.cfg.Backups.Restore(ctx, *found.Current, r)
+	res, err := s.cfg.Backups.Restore(ctx, *found.Current, r)
+	if r.DryRun {
+		return res, err
+	}
+	return res, s.checkTarget(ctx, *found.Current, err)
 }

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/covey-mail/covey/internal/admin/copytarget"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/migrate"
@@ -160,6 +161,7 @@ func (r *run) runPass(ctx context.Context, job Job, to migrate.Destination, user
 	opts.OnProblem = func(p migrate.Problem) { r.OnProblem(job.Address, p) }
 	result.Started = time.Now()
 	result.Report, err = migrate.Import(ctx, to, src, opts)
+	err = copytarget.Via(r.Admin).Check(ctx, user.ID, user.Address, err)
 	result.Notes = append(result.Notes, warnings...)
 	if err == nil && !opts.DryRun && result.Imported > 0 {
 		r.teachFilter(ctx, user, result)
@@ -205,6 +207,10 @@ func (r *run) options(user admin.User) migrate.Options {
 		return settings.SieveExtensions, err
 	}
 	opts.SetMigrating = func(ctx context.Context, on bool) error {
+		// After a removal, the address may belong to another account.
+		if err := copytarget.Via(r.Admin).Check(ctx, user.ID, user.Address, nil); err != nil {
+			return err
+		}
 		_, err := ops.UserSet.Call(ctx, r.Admin, admin.UserRequest{Address: user.Address, Migrating: &on})
 		return err
 	}

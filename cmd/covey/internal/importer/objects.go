@@ -3,6 +3,7 @@ package importer
 import (
 	"context"
 
+	"github.com/covey-mail/covey/internal/admin/copytarget"
 	"github.com/covey-mail/covey/internal/service/objectfile"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/transfer"
@@ -25,5 +26,6 @@ func Objects(ctx context.Context, client *admin.Client, job Job, o objectfile.Op
 			return objectfile.Report{}, err
 		}
 	}
-	return objectfile.ImportPath(ctx, to.Store, job.From, o)
+	report, err := objectfile.ImportPath(ctx, to.Store, job.From, o)
+	return report, copytarget.Via(client).Check(ctx, user.ID, user.Address, err)
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"errors"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -156,38 +157,57 @@ func (v *request) showAccount() error {
 	}{account, aliases, shares, v.accountOptions(account.User)})
 }
 
-// editAccount sends only the fields that differ. That keeps a rounded quota exact, leaves the user in
-// control of forwarding that they set up, and keeps the audit log precise.
+// editAccount sends only the edited fields that differ. That keeps a rounded quota exact, leaves the user
+// in control of forwarding that they set up, and keeps the audit log precise.
 func (v *request) editAccount() error {
 	account, err := v.loadAccount("show")
 	if err != nil {
 		return err
 	}
 	req := admin.UserRequest{Address: account.Address}
-	if name := v.field("name"); name != account.Info[nameField] {
+	form := shownForm(v.r.PostForm)
+	if name := v.field("name"); form.edited("name") && name != account.Info[nameField] {
 		req.Info = map[string]string{nameField: name}
 	}
-	if text := v.field("quota"); text != account.QuotaText() {
+	if text := v.field("quota"); form.edited("quota") && text != account.QuotaText() {
 		quota, err := parseQuota(text)
 		if err != nil {
 			return err
 		}
 		req.Quota = &quota
 	}
-	to, keep := splitAddresses(v.field("forward")), v.checked("keep")
-	if account.Forward != nil { // an address that got a new owner after the form was shown still means the previous one
-		stale := reassigned(account.ForwardTo(), account.Forward.MissingTargets(), splitAddresses(v.field("forward_shown")))
-		to = slices.DeleteFunc(to, func(address string) bool { return slices.Contains(stale, address) })
-	}
-	if strings.Join(to, ",") != strings.Join(account.ForwardTo(), ",") || len(to) > 0 && keep != account.KeepsCopy() {
-		if req.Forward = (&admin.Forwarding{To: &to}); len(to) > 0 {
-			req.Forward.KeepCopy = &keep
-		}
-	}
+	req.Forward = account.forwardingChange(v.r.PostForm)
 	if req.Info == nil && req.Quota == nil && req.Forward == nil {
 		return v.done(accountURL("show", account.Address), "There were no changes to save.")
 	}
 	return v.updateAccount(req, "show", "Changes saved.")
+}
+
+// forwardingChange returns the parts of the forwarding that the submitted form changes, or nil.
+func (p accountPage) forwardingChange(form url.Values) *admin.Forwarding {
+	to := splitAddresses(form.Get("forward"))
+	shown := splitAddresses(form.Get("forward_shown"))
+	if form.Has("forward_shown") && slices.Equal(to, shown) {
+		to = p.ForwardTo()
+	} else if p.Forward != nil { // an address that got a new owner after the form was shown still means the previous one
+		stale := reassigned(p.ForwardTo(), p.Forward.MissingTargets(), shown)
+		to = slices.DeleteFunc(to, func(address string) bool { return slices.Contains(stale, address) })
+	}
+	var change admin.Forwarding
+	if !slices.Equal(to, p.ForwardTo()) {
+		change.To = &to
+	}
+	keep := form.Get("keep") != ""
+	if len(to) > 0 && shownForm(form).edited("keep") && keep != p.KeepsCopy() {
+		change.KeepCopy = &keep
+		if p.Forward != nil && p.Forward.SetBy != "operator" { // the administrator takes the forwarding over
+			change.To = &to
+		}
+	}
+	if change == (admin.Forwarding{}) {
+		return nil
+	}
+	return &change
 }
 
 // updateAccount applies a request and returns to a tab of the account.

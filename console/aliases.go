@@ -117,6 +117,13 @@ func (v *request) editAlias() error {
 	if !*a.MembersOnly && !isTrue(current.MembersOnly) {
 		a.MembersOnly = nil // the text may add everyone, which restricts the list by default
 	}
+	form := shownForm(v.r.PostForm)
+	if !form.edited("list") {
+		a.List = nil
+	}
+	if !form.edited("members_only") {
+		a.MembersOnly = nil
+	}
 	switch now := targetsVersion(current); {
 	case now == targetsVersion(a) && current.Origin != "": // Covey takes the alias over
 	case now == targetsVersion(a):
@@ -126,6 +133,9 @@ func (v *request) editAlias() error {
 			return userError{http.StatusConflict, "These addresses have a new owner: " + summarize(stale, 10) + ". Delete them from the list, or save again to add the new owners."}
 		}
 		return userError{http.StatusConflict, "Someone else changed the recipients in the meantime, to " + summarize(current.Targets, 10) + ". Save again to replace them with your list."}
+	}
+	if a.Targets == nil && a.List == nil && a.MembersOnly == nil {
+		return v.done(aliasURL(a.Address), "There were no changes to save.")
 	}
 	if _, err := call(v, ops.AliasSet, a); err != nil {
 		return err

@@ -84,7 +84,7 @@ func (v *request) setBackupSchedule() error {
 	if err != nil {
 		return err
 	}
-	keep, err := v.retention()
+	keep, err := v.retention(old)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,10 @@ func (v *request) setBackupSchedule() error {
 			"Existing backups that the new retention does not cover will be deleted permanently after a later run.",
 		}})
 	}
-	req := admin.BackupRequest{Every: &every}
+	var req admin.BackupRequest
+	if shownForm(v.r.PostForm).edited("every") {
+		req.Every = &every
+	}
 	if keep != old { // another spelling of the same retention would cancel a running backup
 		req.Keep = new(keep.String())
 	}

@@ -43,10 +43,13 @@ func retentionFields(r backup.Retention) (fields []retentionField) {
 	return fields
 }
 
-// retention returns the retention in the submitted form.
-func (v *request) retention() (r backup.Retention, _ error) {
+// retention returns r with the rules that were edited in the submitted form.
+func (v *request) retention(r backup.Retention) (backup.Retention, error) {
 	units := backup.AgeUnits()
 	for _, rule := range retentionRules(&r) {
+		if !shownForm(v.r.PostForm).edited(rule.name, rule.name+"_unit") {
+			continue
+		}
 		i := slices.IndexFunc(units, func(u backup.AgeUnit) bool { return u.Name+"s" == v.field(rule.name+"_unit") })
 		n, err := strconv.ParseInt(v.field(rule.name), 10, 64)
 		if i < 0 || err != nil || n < 0 || time.Duration(n) > backup.MaxRetention/units[i].Length {

@@ -108,18 +108,24 @@ func (v *request) endHold(op ops.Op[admin.Name, admin.HeldMail], result string, 
 	return v.done(sendingURL(address), plural(res.Messages, "message")+" "+result+". The hold has ended.")
 }
 
-// setSendLimits replaces all three limits. An empty field means the default.
+// setSendLimits saves the edited limits. An empty field means the default. It saves all three if the
+// form was filled in for another name.
 func (v *request) setSendLimits() error {
-	var limits [3]int
+	form := shownForm(v.r.PostForm)
+	savesAll := form.edited("name") && v.field("shown_name") != ""
+	var limits [3]*int
 	for i, name := range []string{"hourly", "daily", "bounces"} {
-		var err error
-		if limits[i], err = settings.ParseLimit(cmp.Or(v.field(name), "default")); errors.Is(err, settings.ErrZeroLimit) {
+		limit, err := settings.ParseLimit(cmp.Or(v.field(name), "default"))
+		if errors.Is(err, settings.ErrZeroLimit) {
 			return invalid("0 is not a limit. Enter “none” for no limit, or hold the account to stop its outbound mail.")
 		} else if err != nil {
 			return invalid("Enter each limit as a number or “none”, or leave it empty.")
 		}
+		if savesAll || form.edited(name) {
+			limits[i] = &limit
+		}
 	}
-	req := admin.SendLimitsRequest{Name: v.field("name"), Hourly: &limits[0], Daily: &limits[1], Bounces: &limits[2]}
+	req := admin.SendLimitsRequest{Name: v.field("name"), Hourly: limits[0], Daily: limits[1], Bounces: limits[2]}
 	if _, err := call(v, ops.SendingSetLimits, req); err != nil {
 		return err
 	}

@@ -46,6 +46,10 @@ func (c *userRemoveCmd) Run(ctx context.Context, io stdio) error {
 		}
 	}
 	if c.WithAliases {
+		aliases, err = call(ctx, c.dataFlags, ops.AliasesTo, admin.Name{Name: c.Address}) // they may have changed during the prompt
+		if err != nil {
+			return err
+		}
 		// The aliases come first. Once the account is removed, its address no longer tells it from a
 		// previous owner who is in the same alias.
 		for _, a := range aliases {
@@ -195,13 +199,14 @@ func (c *userRemoveCmd) removeFromAlias(ctx context.Context, io stdio, a admin.A
 		return slices.ContainsFunc(own, func(o string) bool { return strings.EqualFold(t, o) })
 	}
 	others := slices.DeleteFunc(a.Targets, func(t string) bool { return isOwn(t) || slices.Contains(a.Missing, t) })
+	canRemoveMembers := a.Matching != nil || len(a.Missing)+len(a.Removed) > 0
 	op, req := ops.AliasSet, admin.Alias{Address: a.Address, Targets: others}
 	switch {
 	case len(others) == 0 && len(a.Removed) == 0:
 		removed, err := call(ctx, c.dataFlags, ops.AliasRemove, admin.Name{Name: a.Address})
 		warnRemoved(io, removed, a.Address)
 		return err
-	case len(a.Missing)+len(a.Removed) > 0 && a.Origin == "": // replacing the targets would drop the missing ones
+	case canRemoveMembers && a.Origin == "": // replacing the targets would drop the missing ones, and undo concurrent changes
 		op, req.Targets = ops.AliasMembersRemove, own
 	}
 	_, err := call(ctx, c.dataFlags, op, req)

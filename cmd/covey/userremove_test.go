@@ -1,11 +1,33 @@
 package main
 
 import (
+	"os"
 	"strings"
 	"testing"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
+
+func TestRemovalFromAliasKeepsConcurrentMember(t *testing.T) {
+	t.Setenv("COVEY_NODE_DATA", serve(t))
+	ok(t, "", "domain", "add", "example.org")
+	ok(t, "secret\n", "user", "add", "ann@example.org")
+	ok(t, "", "alias", "add", "info@example.org", "ann@example.org", "old@example.net")
+	c := userRemoveCmd{Address: "ann@example.org"}
+	c.Data = os.Getenv("COVEY_NODE_DATA")
+	before, err := call(t.Context(), c.dataFlags, ops.AliasesTo, admin.Name{Name: c.Address})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ok(t, "", "alias", "members", "add", "info@example.org", "new@example.net")
+	if err := c.removeFromAlias(t.Context(), stdio{}, before[0]); err != nil {
+		t.Fatal(err)
+	}
+	if got := decoded[[]admin.Alias](t, "", "alias", "list")[0].Targets; strings.Join(got, " ") != "old@example.net new@example.net" {
+		t.Errorf("the alias has the targets %v", got)
+	}
+}
 
 func TestAccountLifecycle(t *testing.T) {
 	t.Setenv("COVEY_NODE_DATA", serve(t))

@@ -211,6 +211,10 @@ func (s *Service) changeAliasOrUndo(ctx context.Context, old, a Alias, c Command
 	if err != nil {
 		return err
 	}
+	edit, isEdit := c.(EditAlias)
+	if isEdit && edit.Edit == RemoveTargets { // cannot be what exceeds a limit
+		return nil
+	}
 	limitErr := s.recheckAliasLimits(a.Address, withinLimits)
 	if limitErr == nil {
 		return nil
@@ -221,6 +225,9 @@ func (s *Service) changeAliasOrUndo(ctx context.Context, old, a Alias, c Command
 		if feature.ExtendedAliases.On(s.Level()) {
 			undo = EditAlias{Address: a.Address, Edit: ReplaceTargets, Targets: old.Targets, Set: old.Options, Clear: allAliasOptions}
 		}
+	}
+	if isEdit && edit.keepsTargets() {
+		undo = edit.inverse(old, a)
 	}
 	if _, err := s.propose(ctx, undo); err != nil {
 		return fmt.Errorf("alias %s was changed and the change could not be undone: %w", aliasName(a.Address), err)

@@ -276,6 +276,24 @@ func (s *Service) EditAlias(ctx context.Context, c EditAlias) error {
 	return s.changeAliasOrUndo(ctx, old, proposed, c)
 }
 
+// keepsTargets reports whether the command leaves an alias's existing targets in place.
+func (c EditAlias) keepsTargets() bool {
+	return c.Edit == AddTargets || len(c.Targets) == 0
+}
+
+// inverse returns the command that undoes one that keepsTargets. It removes only the targets that c
+// added, because restoring the old list would also undo concurrent changes.
+func (c EditAlias) inverse(before, after Alias) EditAlias {
+	existing := uniqueTargets(before.Targets)
+	return EditAlias{
+		Address: c.Address,
+		Edit:    RemoveTargets,
+		Targets: uniqueTargets(existing, c.Targets)[len(existing):],
+		Set:     before.Options &^ after.Options,
+		Clear:   after.Options &^ before.Options & allAliasOptions,
+	}
+}
+
 // aliasBeforeEdit returns an alias twice: with the current addresses of all its targets, and with
 // those that are Editable. Both have no targets if the alias does not exist.
 func (s *Service) aliasBeforeEdit(addr covey.Address) (all, editable Alias) {

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"zombiezen.com/go/sqlite"
@@ -47,10 +48,16 @@ func (s *Service) updateControl(ctx context.Context, id covey.AccountID, name st
 		if slices.Equal(value, c.controlValue(name)) {
 			return nil
 		}
-		if err := s.setControl(ctx, c, name, value); covey.KindOf(err) != covey.Conflict {
+		if err := s.setControl(ctx, c, name, value); !isOutdated(err) {
 			return err
 		}
 	}
+}
+
+// isOutdated reports whether a SetAuthenticator failed because of its Was field, so that a retry can
+// succeed. ErrRolesChanged is a Conflict too, but would reject every retry.
+func isOutdated(err error) bool {
+	return covey.KindOf(err) == covey.Conflict && !errors.Is(err, ErrRolesChanged)
 }
 
 // control returns the value of an account's control, or nil. For most accounts it needs only one map

@@ -143,6 +143,7 @@ const (
 	typeLoadCalendarShares  = 149
 	typeSetSendLimits       = 150
 	typeLoadDomainSettings  = 151
+	typeReplaceText         = 170
 )
 
 // A commandFormat is the first two bytes of an encoded command.
@@ -250,6 +251,7 @@ var decoders = map[commandFormat]decoder{
 	{version20, typeLoadDomainSettings}:  decoderOf(readLoadDomainSettings),
 	{version20, typeSetRoute}:            decoderOf(readSetRouteWithOptions),
 	{version20, typeLoadRoutes}:          decoderOf(readLoadRoutesWithOptions),
+	{version20, typeReplaceText}:         decoderOf(readReplaceText),
 }
 
 // Encode returns the form in which c is replicated and logged.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/textedit"
 )
 
 // textFormerHolds stores a list of FormerHold as JSON.
@@ -26,7 +27,11 @@ type FormerHold struct {
 
 // FormerHolds returns the records in the local replica, oldest first.
 func (s *Service) FormerHolds() (list []FormerHold) {
-	if text := s.Text(textFormerHolds); text != "" {
+	return decodeFormerHolds(s.Text(textFormerHolds))
+}
+
+func decodeFormerHolds(text string) (list []FormerHold) {
+	if text != "" {
 		_ = json.Unmarshal([]byte(text), &list) // if it is unreadable, the mail is still held
 	}
 	return list
@@ -47,15 +52,17 @@ func (s *Service) replaceFormerHold(ctx context.Context, id covey.AccountID, wit
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
-	old := s.FormerHolds()
-	list := append(slices.DeleteFunc(old, func(h FormerHold) bool { return h.Account == id }), with...)
-	if len(with) == 0 && len(list) == len(old) {
-		return nil
-	}
-	for ; len(list) > 0; list = list[1:] {
-		if b, _ := json.Marshal(list); len(b) <= MaxText { // Marshal cannot fail
-			return s.SetText(ctx, textFormerHolds, string(b))
+	return textedit.Update(ctx, s, textFormerHolds, func(text string) (string, error) {
+		old := decodeFormerHolds(text)
+		list := append(slices.DeleteFunc(old, func(h FormerHold) bool { return h.Account == id }), with...)
+		if len(with) == 0 && len(list) == len(old) {
+			return text, nil
 		}
-	}
-	return s.SetText(ctx, textFormerHolds, "")
+		for ; len(list) > 0; list = list[1:] {
+			if b, _ := json.Marshal(list); len(b) <= MaxText { // Marshal cannot fail
+				return string(b), nil
+			}
+		}
+		return "", nil
+	})
 }

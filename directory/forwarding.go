@@ -108,22 +108,51 @@ func (s *Service) ForbidUserForwarding(ctx context.Context) error {
 // SetForwarding replaces an account's forwarding. With no addresses, it turns forwarding off. An
 // error that the user can correct wraps a covey.Bound.
 func (s *Service) SetForwarding(ctx context.Context, addr covey.Address, f Forwarding) error {
+	return ForwardingEditor{s}.Update(ctx, addr, func(*Credentials) (Forwarding, error) { return f, nil })
+}
+
+// A ForwardingEditor changes part of an account's forwarding.
+type ForwardingEditor struct{ Directory *Service }
+
+// Update is like Service.SetForwarding, but edit derives the forwarding from the account's current
+// state. After a concurrent change, Update calls edit again.
+func (e ForwardingEditor) Update(ctx context.Context, addr covey.Address, edit func(*Credentials) (Forwarding, error)) error {
+	s := e.Directory
 	if err := feature.Forwarding.Require(s.Level()); err != nil {
 		return err
 	}
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
-	c, err := s.Credentials(ctx, addr)
-	if err != nil {
-		return err
+	for {
+		c, err := s.Credentials(ctx, addr)
+		if err != nil {
+			return err
+		}
+		f, err := edit(&c)
+		if err != nil {
+			return err
+		}
+		value, err := e.encode(ctx, &c, f)
+		if err != nil {
+			return err
+		}
+		err = s.submit(ctx, SetAuthenticator{Account: c.ID, Authenticator: Authenticator{ForwardSetting, forwardName, value}, Was: c.forwardValue(forwardName)})
+		if !isOutdated(err) {
+			return err
+		}
 	}
-	if err := s.checkForwardPolicy(&c, f); err != nil {
-		return err
+}
+
+// encode validates an account's new forwarding and returns its stored form.
+func (e ForwardingEditor) encode(ctx context.Context, c *Credentials, f Forwarding) ([]byte, error) {
+	s := e.Directory
+	if err := s.checkForwardPolicy(c, f); err != nil {
+		return nil, err
 	}
-	old, err := s.ForwardTargets(&c)
+	old, err := s.ForwardTargets(c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	f.To = uniqueTargets(f.To)
 	for i, to := range f.To {
@@ -132,14 +161,14 @@ func (s *Service) SetForwarding(ctx context.Context, addr covey.Address, f Forwa
 			continue // keeps its binding
 		}
 		if err := s.checkForward(ctx, c.Account, f.To[i]); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	value := f.encode()
 	if len(f.To) > MaxForwards || len(value) > maxAuthenticator {
-		return forwardError(covey.Limit, "too many forwarding addresses: the limit is %d, with about 1,000 bytes in total", MaxForwards)
+		return nil, forwardError(covey.Limit, "too many forwarding addresses: the limit is %d, with about 1,000 bytes in total", MaxForwards)
 	}
-	return s.submit(ctx, SetAuthenticator{Account: c.ID, Authenticator: Authenticator{ForwardSetting, forwardName, value}, Was: c.forwardValue(forwardName)})
+	return value, nil
 }
 
 // CheckFilterForward returns an error if a filter of the account may not forward mail to an address.

@@ -44,6 +44,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-standby.golden":   standbySamples(),
 		"commands-creator.golden":   creatorSamples(),
 		"commands-invite.golden":    invitationSamples(),
+		"commands-text.golden":      textSamples(),
 		"commands-route.golden":     routeSamples(),
 		"commands-language.golden":  languageSamples(),
 		"commands-calendar.golden":  calendarSamples(),

@@ -33,7 +33,7 @@ func (s *Service) SetText(ctx context.Context, name, value string) error {
 	if name == "" || len(name) > maxTextName || len(value) > MaxText {
 		return covey.Errorf(covey.Invalid, "invalid configuration text %.64q: %d bytes, limit %d", name, len(value), MaxText)
 	}
-	err := s.submit(ctx, SetText{Name: name, Value: value})
+	err := s.submit(ctx, SetText{Name: name, Value: value}.withCondition(ctx, s.Level()))
 	if errors.Is(err, dryrun.ErrValid) && s.Text(name) == value {
 		return dryrun.ErrUnchanged
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/internal/textedit"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -120,13 +121,15 @@ func (s *Service) editForwarders(ctx context.Context, domain string, edit func(l
 	if err := s.cfg.SyncDirectory(ctx); err != nil {
 		return err
 	}
-	list, err := edit(s.Forwarders(), domain)
-	if err != nil {
-		return err
-	}
-	text := strings.Join(list, "\n")
-	if len(text) > directory.MaxText {
-		return covey.Errorf(covey.Limit, "the exempt domains would take %d bytes, and the limit is %d", len(text), directory.MaxText)
-	}
-	return s.cfg.Directory.SetText(ctx, textForwarders, text)
+	return textedit.Update(ctx, s.cfg.Directory, textForwarders, func(old string) (string, error) {
+		list, err := edit(strings.Fields(old), domain)
+		if err != nil {
+			return "", err
+		}
+		text := strings.Join(list, "\n")
+		if len(text) > directory.MaxText {
+			return "", covey.Errorf(covey.Limit, "the exempt domains would take %d bytes, and the limit is %d", len(text), directory.MaxText)
+		}
+		return text, nil
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/textedit"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -93,15 +94,20 @@ func (s *Service) clusterLists() map[string]List {
 	text := s.cfg.Directory.Text(textLists)
 	c := s.cluster.Load()
 	if c == nil || c.text != text {
-		c = &clusterLists{text: text, entries: map[string]List{}}
-		for line := range strings.Lines(text) {
-			if list, entry, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " "); ok {
-				c.entries[entry] = List(list)
-			}
-		}
+		c = &clusterLists{text: text, entries: parseClusterLists(text)}
 		s.cluster.Store(c)
 	}
 	return c.entries
+}
+
+func parseClusterLists(text string) map[string]List {
+	entries := make(map[string]List)
+	for line := range strings.Lines(text) {
+		if list, entry, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " "); ok {
+			entries[entry] = List(list)
+		}
+	}
+	return entries
 }
 
 // ClusterEntries returns the cluster-wide lists, sorted by sender.
@@ -125,7 +131,14 @@ func (s *Service) SetClusterList(ctx context.Context, list List, texts ...string
 	if err := s.cfg.SyncDirectory(ctx); err != nil {
 		return err
 	}
-	entries := maps.Clone(s.clusterLists())
+	return textedit.Update(ctx, s.cfg.Directory, textLists, func(old string) (string, error) {
+		return editClusterLists(old, list, changed)
+	})
+}
+
+// editClusterLists returns the text of the cluster-wide lists with the changed entries on list.
+func editClusterLists(old string, list List, changed []string) (string, error) {
+	entries := parseClusterLists(old)
 	for _, entry := range changed {
 		if entries[entry] = list; list == Unlisted {
 			delete(entries, entry)
@@ -136,10 +149,10 @@ func (s *Service) SetClusterList(ctx context.Context, list List, texts ...string
 		text.WriteString(string(e.List) + " " + e.Sender + "\n")
 	}
 	if text.Len() > directory.MaxText {
-		return covey.Errorf(covey.Limit, "the cluster-wide lists would take %d bytes, and the limit is %d; list domains instead of addresses, or use a DNS blocklist",
+		return "", covey.Errorf(covey.Limit, "the cluster-wide lists would take %d bytes, and the limit is %d; list domains instead of addresses, or use a DNS blocklist",
 			text.Len(), directory.MaxText)
 	}
-	return s.cfg.Directory.SetText(ctx, textLists, text.String())
+	return text.String(), nil
 }
 
 // Blocked returns the entry of a block list, if any, that overrides allowing an address or domain.

@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/internal/recent"
+	"github.com/covey-mail/covey/internal/textedit"
 )
 
 // Config configures a Service.
@@ -283,14 +284,12 @@ func (s *Service) runLeaderTasks(ctx context.Context) error {
 // Reseal re-encrypts the database password with this node's first cluster secret, if it is
 // currently encrypted with one of the node's other secrets.
 func (s *Service) Reseal(ctx context.Context) error {
-	secrets, stored := s.cfg.Secrets(), s.dir.Text(Name)
-	text, password, fingerprint, err := unseal(stored, secrets)
-	if err != nil || password == "" || fingerprint == secrets[0].Fingerprint() {
-		return nil // load reports a password that cannot be decrypted
-	}
-	resealed, err := seal(text, password, secrets)
-	if err != nil {
-		return err
-	}
-	return s.dir.SetText(ctx, Name, resealed)
+	secrets := s.cfg.Secrets()
+	return textedit.Update(ctx, s.dir, Name, func(stored string) (string, error) {
+		text, password, fingerprint, err := unseal(stored, secrets)
+		if err != nil || password == "" || fingerprint == secrets[0].Fingerprint() {
+			return stored, nil // load reports a password that cannot be decrypted
+		}
+		return seal(text, password, secrets)
+	})
 }

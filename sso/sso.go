@@ -23,6 +23,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/peer"
+	"github.com/covey-mail/covey/internal/textedit"
 )
 
 // textName is the key under which the settings are stored (see directory.Service.Text).
@@ -74,8 +75,11 @@ type storedSettings struct {
 // ErrNotConfigured is returned if the cluster has no provider.
 var ErrNotConfigured = covey.Errorf(covey.NotFound, "no OpenID Connect provider is configured: see `covey cluster oidc set`")
 
-func (s *Service) load() (stored storedSettings, err error) {
-	text := s.cfg.Directory.Text(textName)
+func (s *Service) load() (storedSettings, error) {
+	return decodeSettings(s.cfg.Directory.Text(textName))
+}
+
+func decodeSettings(text string) (stored storedSettings, err error) {
 	if text == "" {
 		return stored, ErrNotConfigured
 	}
@@ -119,21 +123,22 @@ func (s *Service) Set(ctx context.Context, settings Settings, secret string) err
 	if settings.ClientID == "" || max(len(settings.ClientID), len(settings.Name), len(secret)) > maxField {
 		return covey.Errorf(covey.Invalid, "a client ID is required, and the ID, the name and the secret are limited to %d bytes", maxField)
 	}
-	return s.store(ctx, settings, []byte(secret))
-}
-
-func (s *Service) store(ctx context.Context, settings Settings, secret []byte) (err error) {
-	stored := storedSettings{Settings: settings}
-	if len(secret) > 0 {
-		if stored.Sealed, err = s.seal(secret, secretLabel); err != nil {
-			return err
-		}
-	}
-	text, err := json.Marshal(stored)
+	text, err := s.encode(settings, []byte(secret))
 	if err != nil {
 		return err
 	}
-	return s.cfg.Directory.SetText(ctx, textName, string(text))
+	return s.cfg.Directory.SetText(ctx, textName, text)
+}
+
+func (s *Service) encode(settings Settings, secret []byte) (_ string, err error) {
+	stored := storedSettings{Settings: settings}
+	if len(secret) > 0 {
+		if stored.Sealed, err = s.seal(secret, secretLabel); err != nil {
+			return "", err
+		}
+	}
+	text, err := json.Marshal(stored)
+	return string(text), err
 }
 
 // Remove removes the settings. Links are kept, and work again if the same issuer is configured.
@@ -144,13 +149,15 @@ func (s *Service) Remove(ctx context.Context) error {
 // Reseal re-encrypts the client secret with this node's first cluster secret, if it is currently
 // encrypted with one of the node's other secrets.
 func (s *Service) Reseal(ctx context.Context) error {
-	stored, _ := s.load() // Check reports settings that cannot be used
-	for i, secret := range s.cfg.Secrets() {
-		if plain, err := secret.Open(stored.Sealed, secretLabel); err == nil && i > 0 {
-			return s.store(ctx, stored.Settings, plain)
+	return textedit.Update(ctx, s.cfg.Directory, textName, func(old string) (string, error) {
+		stored, _ := decodeSettings(old) // Check reports settings that cannot be used
+		for i, secret := range s.cfg.Secrets() {
+			if plain, err := secret.Open(stored.Sealed, secretLabel); err == nil && i > 0 {
+				return s.encode(stored.Settings, plain)
+			}
 		}
-	}
-	return nil
+		return old, nil
+	})
 }
 
 func (s *Service) seal(plain []byte, label string) ([]byte, error) {

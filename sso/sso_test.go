@@ -140,6 +140,24 @@ func TestClientSecretSurvivesRotation(t *testing.T) {
 	c.expect("after the rotation", c.callback(), nil)
 }
 
+func TestResealKeepsConcurrentRemoval(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.addSecret()
+	resealing := New(Config{Directory: c.dir, Secrets: func() []peer.Secret { // called after the settings are read
+		if err := c.nodes[1].Remove(t.Context()); err != nil {
+			t.Error(err)
+		}
+		return c.secrets
+	}})
+	if err := resealing.Reseal(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if settings, err := resealing.Settings(); !errors.Is(err, ErrNotConfigured) {
+		t.Errorf("the removed provider is back: %+v, %v", settings, err)
+	}
+}
+
 func TestSetRejects(t *testing.T) {
 	s := newCluster(t).nodes[0]
 	for _, issuer := range []string{"", "login.invalid", "http://login.invalid", "https://a:b@login.invalid", "https://login.invalid/?a"} {

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/textedit"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -53,9 +55,11 @@ type stamped[T any] struct {
 }
 
 // load returns the record's value, or nil if this cluster has not stored one.
-func (r record[T]) load(s *Service) *T {
+func (r record[T]) load(s *Service) *T { return r.decode(s, s.cfg.Directory.Text(string(r))) }
+
+func (record[T]) decode(s *Service, text string) *T {
 	var v stamped[T]
-	if json.Unmarshal([]byte(s.cfg.Directory.Text(string(r))), &v) != nil || v.Cluster != s.clusterID() {
+	if json.Unmarshal([]byte(text), &v) != nil || v.Cluster != s.clusterID() {
 		return nil
 	}
 	return v.Value
@@ -68,6 +72,15 @@ func (r record[T]) store(ctx context.Context, s *Service, value *T) error {
 		return err
 	}
 	return s.cfg.Directory.SetText(ctx, string(r), string(b))
+}
+
+// update replaces the record's value with the result of edit, and calls edit again after a concurrent change.
+func (r record[T]) update(ctx context.Context, s *Service, edit func(old T) T) error {
+	return textedit.Update(ctx, s.cfg.Directory, string(r), func(text string) (string, error) {
+		old := cmp.Or(r.decode(s, text), new(T))
+		b, err := json.Marshal(stamped[T]{s.clusterID(), new(edit(*old))})
+		return string(b), err
+	})
 }
 
 // Report records the outcome of a run or a verification that was made on this node's machine.

@@ -28,6 +28,7 @@ import (
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/peer"
+	"github.com/covey-mail/covey/internal/textedit"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -114,25 +115,27 @@ func (s *Service) Set(ctx context.Context, r admin.BackupRequest) (admin.BackupS
 	}
 	s.changing.Lock()
 	defer s.changing.Unlock()
-	var text []byte
-	if r.State != admin.BackupOff {
-		set, err := s.changed(ctx, r)
-		if err != nil {
-			return admin.BackupStatus{}, err
-		}
-		if text, err = json.Marshal(set); err != nil {
-			return admin.BackupStatus{}, err
-		}
+	if r.State == admin.BackupOff {
+		err = s.cfg.Directory.SetText(ctx, SettingText, "")
+	} else {
+		err = textedit.Update(ctx, s.cfg.Directory, SettingText, func(old string) (string, error) {
+			set, err := s.changed(ctx, old, r)
+			if err != nil {
+				return "", err
+			}
+			text, err := json.Marshal(set)
+			return string(text), err
+		})
 	}
-	if err := s.cfg.Directory.SetText(ctx, SettingText, string(text)); err != nil {
+	if err != nil {
 		return admin.BackupStatus{}, err
 	}
 	return s.Status(), nil
 }
 
 // changed returns the setting that results from a request.
-func (s *Service) changed(ctx context.Context, r admin.BackupRequest) (*setting, error) {
-	set, err := s.setting()
+func (s *Service) changed(ctx context.Context, old string, r admin.BackupRequest) (*setting, error) {
+	set, err := parseSetting(old)
 	switch {
 	case (r.Target == nil) != (r.Secrets == nil), r.State != "" && r.State != admin.BackupOn && r.State != admin.BackupPaused:
 		return nil, covey.Errorf(covey.Invalid, "invalid backup request")
@@ -198,12 +201,11 @@ func (s *Service) Secrets() (admin.BackupSecrets, error) {
 func (s *Service) Reseal(ctx context.Context) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
-	secrets, text := s.cfg.Secrets(), s.cfg.Directory.Text(SettingText)
+	secrets := s.cfg.Secrets()
 	if len(secrets) == 0 {
 		return nil
 	}
-	if resealed := Reseal(text, secrets, secrets[0]); resealed != text {
-		return s.cfg.Directory.SetText(ctx, SettingText, resealed)
-	}
-	return nil
+	return textedit.Update(ctx, s.cfg.Directory, SettingText, func(old string) (string, error) {
+		return Reseal(old, secrets, secrets[0]), nil
+	})
 }

@@ -64,15 +64,17 @@ func (s *Service) recordVerification(ctx context.Context, v admin.BackupVerifica
 	s.recording.Lock()
 	defer s.recording.Unlock()
 	v.Node, v.Example = s.cfg.Hostname, errorText(v.Example)
-	list := []admin.BackupVerification{v}
-	for _, old := range s.verifications() {
-		if !sameDestination(old.Destination, v.Destination) {
-			list = append(list, old)
-		} else if v.Damaged == 0 && old.Damaged > 0 && old.Repository == v.Repository && (v.Partial && old.Unmarked || s.overlaps(v, old)) {
-			return nil
+	return verifications.update(ctx, s, func(stored []admin.BackupVerification) []admin.BackupVerification {
+		list := []admin.BackupVerification{v}
+		for _, old := range stored {
+			if !sameDestination(old.Destination, v.Destination) {
+				list = append(list, old)
+			} else if v.Damaged == 0 && old.Damaged > 0 && old.Repository == v.Repository && (v.Partial && old.Unmarked || s.overlaps(v, old)) {
+				return stored
+			}
 		}
-	}
-	return verifications.store(ctx, s, new(list[:min(len(list), maxVerifications)]))
+		return list[:min(len(list), maxVerifications)]
+	})
 }
 
 // overlaps reports whether v began before old had finished. A time in the future comes from a wrong

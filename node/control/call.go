@@ -61,6 +61,10 @@ func (r *rule[Req, Resp]) call(ctx context.Context, req Req) (resp Resp, err err
 		if err := s.catchUp(ctx); err != nil {
 			return resp, covey.Errorf(covey.Unavailable, "confirm the caller's role: %v", err)
 		}
+	} else if a == changesDirectory { // for changesOther, recording the request catches up
+		// On a replica that is behind, an operation could find nothing to do and report success. Without a
+		// quorum it still runs, because its write waits longer for an election and has the better error.
+		_ = s.catchUp(ctx)
 	}
 	version := s.cfg.Directory.RolesVersion() // read before anything that it guards
 	c, err := s.refresh(ctx, CallerOf(ctx))

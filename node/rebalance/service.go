@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/textedit"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -54,9 +55,12 @@ type Service struct{ cfg Config }
 func New(cfg Config) *Service { return &Service{cfg: cfg} }
 
 // Status returns the latest rebalance according to this node's copy of the directory.
-func (s *Service) Status() admin.Rebalance {
+func (s *Service) Status() admin.Rebalance { return s.statusOf(s.cfg.Directory.Text(requestText)) }
+
+// statusOf returns the rebalance that belongs to a stored request.
+func (s *Service) statusOf(text string) admin.Rebalance {
 	var req request
-	if json.Unmarshal([]byte(s.cfg.Directory.Text(requestText)), &req) != nil {
+	if json.Unmarshal([]byte(text), &req) != nil {
 		return admin.Rebalance{State: admin.RebalanceIdle}
 	}
 	var r admin.Rebalance
@@ -71,37 +75,46 @@ func (s *Service) Status() admin.Rebalance {
 
 // Start starts a rebalance, or changes the rate of the running one.
 func (s *Service) Start(ctx context.Context, r admin.RebalanceRequest) (admin.Rebalance, error) {
-	req := request{Started: time.Now().UTC()}
-	if current := s.Status(); current.State == admin.RebalanceRunning {
-		req = request{Started: current.Started, Rate: current.Rate}
-	}
-	if r.Rate != nil {
-		req.Rate = *r.Rate
-	}
-	if req.Rate < 0 {
+	if r.Rate != nil && *r.Rate < 0 {
 		return admin.Rebalance{}, covey.Errorf(covey.Invalid, "the rate must not be negative; use 0 for no limit")
 	}
-	err := store(ctx, s.cfg.Directory, requestText, req)
+	err := textedit.Update(ctx, s.cfg.Directory, requestText, func(old string) (string, error) {
+		req := request{Started: time.Now().UTC()}
+		if current := s.statusOf(old); current.State == admin.RebalanceRunning {
+			req = request{Started: current.Started, Rate: current.Rate}
+		}
+		if r.Rate != nil {
+			req.Rate = *r.Rate
+		}
+		return req.encode()
+	})
 	return s.Status(), err
 }
 
 // Stop stops the running rebalance, if there is one. The accounts that have moved stay in their new
 // shards.
 func (s *Service) Stop(ctx context.Context) (admin.Rebalance, error) {
-	current := s.Status()
-	if current.State != admin.RebalanceRunning {
-		return current, nil
-	}
-	err := store(ctx, s.cfg.Directory, requestText, request{Started: current.Started, Rate: current.Rate, Stopped: time.Now().UTC()})
+	err := textedit.Update(ctx, s.cfg.Directory, requestText, func(old string) (string, error) {
+		current := s.statusOf(old)
+		if current.State != admin.RebalanceRunning {
+			return old, nil
+		}
+		return request{Started: current.Started, Rate: current.Rate, Stopped: time.Now().UTC()}.encode()
+	})
 	return s.Status(), err
 }
 
-func store[T request | admin.Rebalance](ctx context.Context, d Directory, name string, v T) error {
-	text, err := json.Marshal(v)
-	if err != nil || string(text) == d.Text(name) {
+func (r request) encode() (string, error) {
+	text, err := json.Marshal(r)
+	return string(text), err
+}
+
+func storeProgress(ctx context.Context, d Directory, progress admin.Rebalance) error {
+	text, err := json.Marshal(progress)
+	if err != nil || string(text) == d.Text(progressText) {
 		return err
 	}
-	return d.SetText(ctx, name, string(text))
+	return d.SetText(ctx, progressText, string(text))
 }
 
 // progressInterval is how often a running rebalance stores its progress, and how often the other nodes
@@ -147,7 +160,7 @@ func (s *Service) lead(ctx context.Context, status admin.Rebalance, changed <-ch
 	save := func() error {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
-		return store(ctx, s.cfg.Directory, progressText, j.progress())
+		return storeProgress(ctx, s.cfg.Directory, j.progress())
 	}
 	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()

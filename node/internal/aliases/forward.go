@@ -10,20 +10,24 @@ import (
 
 // SetForwarding changes an account's forwarding on behalf of the operator.
 func (s *Service) SetForwarding(ctx context.Context, addr covey.Address, r *admin.Forwarding) error {
-	c, err := s.cfg.Directory.Credentials(ctx, addr)
-	if err != nil {
-		return err
-	}
+	editor := directory.ForwardingEditor{Directory: s.cfg.Directory}
+	return editor.Update(ctx, addr, func(c *directory.Credentials) (directory.Forwarding, error) {
+		return s.changedForwarding(c, r)
+	})
+}
+
+// changedForwarding returns an account's forwarding with the fields that are set in r.
+func (s *Service) changedForwarding(c *directory.Credentials, r *admin.Forwarding) (directory.Forwarding, error) {
 	f := c.Forwarding()
-	targets, err := s.cfg.Directory.ForwardTargets(&c)
+	targets, err := s.cfg.Directory.ForwardTargets(c)
 	if err != nil {
-		return err
+		return f, err
 	}
 	f.To = directory.Editable(targets)
 	if len(f.To) == 0 {
 		f.KeepCopy = true
 		if r.To == nil {
-			return covey.Errorf(covey.Invalid, "account %s does not forward its mail; add --forward", addr)
+			return f, covey.Errorf(covey.Invalid, "account %s does not forward its mail; add --forward", c.Address)
 		}
 	}
 	if r.KeepCopy != nil {
@@ -35,11 +39,11 @@ func (s *Service) SetForwarding(ctx context.Context, addr covey.Address, r *admi
 		for i, to := range *r.To {
 			f.To[i], err = covey.ParseAddress(to)
 			if err != nil {
-				return err
+				return f, err
 			}
 		}
 	}
-	return s.cfg.Directory.SetForwarding(ctx, addr, f)
+	return f, nil
 }
 
 // DescribeForwarding returns nil if the account does not forward.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/textedit"
 )
 
 // accountText is the directory's text that stores a setting as JSON.
@@ -20,8 +21,10 @@ type setting struct {
 	Address string          `json:"address"` // when host mail was enabled
 }
 
-func readSetting(dir *directory.Service) (h setting) {
-	_ = json.Unmarshal([]byte(dir.Text(accountText)), &h) // an unreadable setting names no account
+func readSetting(dir *directory.Service) setting { return decodeSetting(dir.Text(accountText)) }
+
+func decodeSetting(text string) (h setting) {
+	_ = json.Unmarshal([]byte(text), &h) // an unreadable setting names no account
 	return h
 }
 
@@ -35,12 +38,16 @@ func (s *Service) Disable(ctx context.Context) error {
 	if err := s.cfg.Directory.CatchUp(ctx); err != nil {
 		return err
 	}
-	h := readSetting(s.cfg.Directory)
-	if !h.Enabled {
-		return nil
-	}
-	h.Enabled = false
-	return s.store(ctx, h)
+	defer s.Publish()
+	return textedit.Update(ctx, s.cfg.Directory, accountText, func(old string) (string, error) {
+		h := decodeSetting(old)
+		if !h.Enabled {
+			return old, nil
+		}
+		h.Enabled = false
+		text, err := json.Marshal(h)
+		return string(text), err
+	})
 }
 
 func (s *Service) store(ctx context.Context, h setting) error {

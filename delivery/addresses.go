@@ -99,7 +99,7 @@ func cutMemberFields(fields string) (origto.List, []byte) {
 
 // listQueuedAddresses is like listAddresses for the recipients of m, which resolve to rcpts.
 func (p *plan) listQueuedAddresses(ctx context.Context, s *Service, shard covey.ShardID, m *storage.OutgoingMessage, rcpts []Recipient) error {
-	if !p.listsAddresses {
+	if !p.listsAddresses || len(p.parts) == 0 {
 		return nil
 	}
 	others, err := inOtherDomains(ctx, s, shard, m)
@@ -111,13 +111,14 @@ func (p *plan) listQueuedAddresses(ctx context.Context, s *Service, shard covey.
 	}
 	for i, r := range rcpts {
 		l, _ := cutMemberFields(m.Recipients[i].Forward.Fields)
-		if len(l.Addresses) == 0 || len(r.Targets) != 1 {
+		if len(l.Addresses) == 0 {
 			continue
 		}
-		member := r.Targets[0]
-		lines := prefix(m.Sender, member.Address.String())
-		d := &p.parts[p.index(member.Shard)]
-		d.rcpts[d.position(member.ID)].Prefix = append(lines, l.Field(maxPrefix-len(lines))...)
+		for _, member := range r.Targets {
+			lines := prefix(m.Sender, member.Address.String())
+			d := &p.parts[p.index(member.Shard)]
+			d.rcpts[d.position(member.ID)].Prefix = append(lines, l.Field(maxPrefix-len(lines))...)
+		}
 	}
 	return nil
 }

@@ -37,6 +37,7 @@ type route struct {
 	restricted []covey.Address    // see directory.Expansion
 	directory  *directory.Service // checks the author for a restricted alias
 	bounceOnly bool               // an SRS address
+	late       bool               // resolved by a lateForward
 
 	// localForward is true if an account forwards to a local address. Spam then goes to ifSpam, unless
 	// that is nil, and direct has the destinations before any account's forwarding.

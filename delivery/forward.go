@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 
@@ -41,6 +42,7 @@ type forwarder struct {
 	summary *message.Summary
 	fields  []byte // as in plan
 	checked bool   // fields has a verdict
+	late    bool   // for a lateForward
 	spam    bool   // by the cluster-wide rules, which alone decide for an alias
 	verdict string // describes that decision
 	trust   storage.SenderTrust
@@ -65,6 +67,8 @@ type waitingMember struct {
 	address covey.Address
 	via     covey.Address
 	cause   error
+
+	unforwarded bool // its forwarding was left to the old server
 }
 
 func (s *Service) newForwarder(id covey.DeliveryID, from string, summary *message.Summary, fields []byte) *forwarder {
@@ -93,6 +97,12 @@ func (s *Service) planForwards(p *plan, e Envelope, id covey.DeliveryID, summary
 		f.envelopeID = e.Submission.EnvelopeID
 	}
 	f.sender = s.senderAccount(e, f.trust)
+	if m := p.lateCopy; m != nil {
+		f.late = true
+		f.trust = m.Recipients[0].Forward.Sender
+		f.sender = m.Recipients[0].Forward.SenderAccount
+		f.envelopeID = m.EnvelopeID
+	}
 	for i := range e.Recipients {
 		if err := f.addRecipient(&e.Recipients[i]); err != nil {
 			return err
@@ -136,10 +146,14 @@ func (f *forwarder) addRecipient(r *Recipient) error {
 		if !r.shared {
 			continue
 		}
-		if cause := cmp.Or(f.s.cfg.CheckMigrating(t.ID), r.full[t.ID]); cause != nil {
+		cause := cmp.Or(f.s.cfg.CheckMigrating(t.ID), r.full[t.ID])
+		if t.OnOldServer { // even if it has moved since RCPT, because r lacks its forwards
+			cause = t.CheckMigrating()
+		}
+		if cause != nil {
 			via := r.Address
 			via.Domain = cmp.Or(via.Domain, t.Address.Domain) // <postmaster> has no domain
-			f.waiting[t.ID] = waitingMember{t.Address, via, cause}
+			f.waiting[t.ID] = waitingMember{t.Address, via, cause, t.OnOldServer}
 			f.noteNotify(via, r)
 			f.noteRequest(t.ID, r)
 		}
@@ -333,12 +347,20 @@ var errMoreBatches = covey.Errorf(covey.Unavailable, "the message has been store
 
 // forwardQueued adds the forwards of the accounts in a cross-shard queue entry to their command.
 // Accounts that are being migrated become waiting members.
-func (s *Service) forwardQueued(cmd *storage.Deliver, entry *storage.Queued, summary *message.Summary) error {
+func (s *Service) forwardQueued(ctx context.Context, cmd *storage.Deliver, entry *storage.Queued, summary *message.Summary) error {
 	if !s.forwards() || entry.Redirected {
 		return nil
 	}
 	f := s.newForwarder(batchID(entry.ID, 0), entry.Sender, summary, entry.Fields)
 	for _, r := range entry.Rest {
+		if s.cfg.Forward.isUnforwarded(ctx, r) {
+			addr, err := covey.ParseAddress(r.Address)
+			if err != nil {
+				return err
+			}
+			f.waiting[r.Account] = waitingMember{addr, addr, directory.ErrMigrating, true}
+			continue
+		}
 		list, err := s.cfg.Forward.Directory.ExternalForwards(r.Account)
 		if err != nil {
 			return err
@@ -356,7 +378,7 @@ func (s *Service) forwardQueued(cmd *storage.Deliver, entry *storage.Queued, sum
 			if err != nil {
 				return cause
 			}
-			f.waiting[r.Account] = waitingMember{addr, addr, cause}
+			f.waiting[r.Account] = waitingMember{addr, addr, cause, false}
 		}
 	}
 	return f.complete(cmd, nil)

@@ -20,27 +20,34 @@ import (
 // NotFound if there is no such user. It is idempotent, so it can be retried after a partial
 // failure. The shard that holds the queue must have a replica on this node.
 func (s *Service) DeliverHere(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage) []error {
+	outcomes := make([]error, len(m.Recipients))
 	groups := make(map[string][]int) // each account that redirects adds its own Delivered-To field
 	for i := range m.Recipients {
+		if err := forwardLate(ctx, s, shard, m, i); err != errNoForwarding {
+			outcomes[i] = err
+			continue
+		}
 		via := redirectedBy(&m.Recipients[i].Addressee)
 		groups[via] = append(groups[via], i)
 	}
-	outcomes := make([]error, len(m.Recipients))
 	for _, via := range slices.Sorted(maps.Keys(groups)) {
 		group := *m
 		group.Recipients = nil
 		for _, i := range groups[via] {
 			group.Recipients = append(group.Recipients, m.Recipients[i])
 		}
-		for k, err := range s.deliverGroup(ctx, shard, &group) {
+		for k, err := range s.deliverGroup(ctx, shard, &group, s.queuedRecipient) {
 			outcomes[groups[via][k]] = err
 		}
 	}
 	return outcomes
 }
 
+// A queuedResolver returns the destinations of a local recipient in the outbound queue.
+type queuedResolver func(ctx context.Context, a storage.Addressee, accepted time.Time) (Recipient, error)
+
 // deliverGroup is like DeliverHere for recipients that have the same result from redirectedBy.
-func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage) []error {
+func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage, resolve queuedResolver) []error {
 	held, reserveErr := s.lists.reserveQueued(ctx, m)
 	if reserveErr != nil {
 		return slices.Repeat([]error{reserveErr}, len(m.Recipients))
@@ -56,7 +63,7 @@ func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *stor
 		p.fields = s.submitterFields(m.Sender, m.Account, m.Recipients[0].Forward.Cause.Writer, bounces)
 	}
 	for i, r := range m.Recipients {
-		rcpts[i], unresolved[i] = s.queuedRecipient(held.Attach(ctx), r.Addressee, m.Time)
+		rcpts[i], unresolved[i] = resolve(held.Attach(ctx), r.Addressee, m.Time)
 	}
 	joinWaitingMembers(rcpts, unresolved)
 	for i, r := range m.Recipients {
@@ -154,6 +161,9 @@ func (s *Service) copyToShards(ctx context.Context, from covey.ShardID, m *stora
 	e := Envelope{Recipients: rcpts}
 	if m.Account != 0 {
 		e.Submission = &Submission{Account: directory.Account{ID: m.Account}}
+	}
+	if rcpts[0].late {
+		p.lateCopy = m
 	}
 	if err := s.planForwards(p, e, m.ID, summary); err != nil {
 		return err

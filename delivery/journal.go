@@ -153,6 +153,9 @@ func journalOfQueued(cfg *Config, shard covey.ShardID, m *storage.OutgoingMessag
 	for i := range rcpts {
 		p.addRecipient(&rcpts[i])
 	}
+	if rcpts[0].late && rcpts[0].localForward { // the first report did not name these accounts
+		return p.entries, nil
+	}
 	arrivesNow := func(r storage.OutgoingRecipient) bool { return r.Forward.Member == 0 }
 	if !slices.ContainsFunc(m.Recipients, arrivesNow) { // a waiting copy was journaled when it was accepted
 		return ifForwarded(p.entries), nil

@@ -223,7 +223,7 @@ func (p *pass) deliverTo(entry *storage.Queued, to covey.ShardID, rcpts []storag
 		resend := entry.MayRepeat || p.mayResend(entry, to, hasMessageID)
 		cmd := storage.Deliver{ID: entry.ID, Time: entry.Time, Hash: entry.Hash, Recipients: rcpts, MatchConfirmed: resend, AskAboutResends: !resend}
 		cmd.Journal = ifForwarded(journalOfCommand(&s.cfg, entry.Sender, &cmd, nil))
-		if err := s.forwardQueued(&cmd, entry, summary); err != nil {
+		if err := s.forwardQueued(p.lead.ctx, &cmd, entry, summary); err != nil {
 			return err
 		}
 		_, err = s.proposeDeliver(p.lead.ctx, to, cmd, hasMessageID, func(cmd storage.Deliver) (*storage.Result, error) {

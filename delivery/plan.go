@@ -29,6 +29,8 @@ type plan struct {
 	fields    []byte           // the verdict as header fields, or the submitterField
 	forwarder *forwarder       // nil if nothing is forwarded and no recipient is shared
 
+	lateCopy *storage.OutgoingMessage // set for a lateForward
+
 	listsAddresses bool // see ForwardConfig.listsAddresses
 	repeated       bool // several recipients lead to one account
 }

@@ -25,6 +25,10 @@ func (c *ForwardConfig) onOldServer(a directory.Account) bool {
 // prepareForOldServer completes a waiting copy if its account is migrating in a split domain.
 func (f *forwarder) prepareForOldServer(a *storage.Addressee) {
 	w := f.waiting[a.Forward.Member]
+	if w.unforwarded {
+		a.Forward.Resolution = &storage.Resolution{Accounts: []covey.AccountID{a.Forward.Member}} // see forwardingSkipped
+	}
+	a.Forward.Tracked = f.late // a retry may find that the target no longer has to wait
 	_, split := f.s.cfg.Forward.Directory.Routes().ForDomain(routing.Split, w.address.Domain)
 	if !split || !errors.Is(w.cause, directory.ErrMigrating) {
 		return

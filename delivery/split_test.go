@@ -16,8 +16,10 @@ import (
 )
 
 // newSplitSite returns a site where ann and bob share a shard. In the other, carl and dora have not moved.
-func newSplitSite(t *testing.T) *site {
-	s := newSite(t, directory.LevelRoutes)
+func newSplitSite(t *testing.T) *site { return newSplitSiteAt(t, directory.LevelRoutes) }
+
+func newSplitSiteAt(t *testing.T, level uint32) *site {
+	s := newSite(t, level)
 	for _, name := range []string{"ann", "carl", "bob", "dora"} {
 		s.add(name, name+"@a.test")
 	}

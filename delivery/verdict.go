@@ -65,6 +65,7 @@ func withFields(prefix, fields []byte) []byte {
 func (s *Service) queueEntry(e Envelope, p *plan, cmd *storage.Deliver) (storage.Enqueue, bool) {
 	originals := s.cfg.Forward != nil && feature.Sieve.On(s.cfg.Forward.Directory.Level())
 	q := storage.Enqueue{ID: cmd.ID, Time: cmd.Time, Hash: cmd.Hash, Sender: p.from, Rest: p.remaining(e.Recipients, originals)}
+	s.cfg.Forward.markUnforwarded(q.Rest, e.Recipients)
 	if p.verdict == nil || s.cfg.QueueKeepsVerdict == nil || s.cfg.QueueKeepsVerdict() {
 		q.Fields = p.fields
 		return q, true

@@ -323,7 +323,11 @@ func (s *sender) deliver(ctx context.Context, j job) (results []storage.AttemptR
 		}
 		attempt := j
 		// The message waits however long it takes to finish a migration or to name a postmaster.
-		if errors.Is(err, directory.ErrMigrating) || j.Message.Recipients[i].Awaits() != 0 {
+		// After such a wait, one failure of a shard must not expire a copy for the old server either.
+		to := &j.Message.Recipients[i]
+		wasForOldServer := to.Forward.Member != 0 && to.Forward.Resolution != nil
+		interrupted := wasForOldServer && !errors.Is(err, covey.OverQuota)
+		if errors.Is(err, directory.ErrMigrating) || to.Awaits() != 0 || interrupted {
 			attempt.Message.Expires = time.Time{}
 		}
 		results = append(results, s.result(attempt, j.Message.Recipients[i], end, reply))

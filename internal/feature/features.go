@@ -115,5 +115,7 @@ var (
 	Collections = Feature{level: LevelCollections, name: "calendars and address books"}
 
 	RouteOptions   = Feature{level: LevelDomainSettings, name: "the match-envelope and spam-header options of routes"}
+	LateForwarding = Feature{level: LevelDomainSettings, name: "forwarding of queued mail after a move"}
+
 	DomainSettings = Feature{level: LevelDomainSettings, name: "the newest settings of domains, routes and accounts"}
 )

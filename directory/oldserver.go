@@ -77,6 +77,25 @@ func (e RouteEditor) CountOnOldServer(domain string) (n int, err error) {
 	return n, err
 }
 
+// Deferring returns the migrating accounts that are not on the old server, in the order of their IDs. It
+// starts after the given ID, and leaves out those that an external source has deleted.
+func (e RouteEditor) Deferring(after covey.AccountID, limit int) (list []Account, err error) {
+	s := e.s.state
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.checkOpen(); err != nil {
+		return nil, err
+	}
+	err = s.db.query("SELECT "+accountColumns+`, domain.name
+		FROM account INDEXED BY account_migrating CROSS JOIN domain ON domain.id = account.domain
+		WHERE migrating AND migrating <> ?+0 AND account.origin <> ?+0 AND account.id > ?+0 ORDER BY account.id LIMIT ?+0`,
+		[]any{int64(stageOnOldServer), int64(Withdrawn), int64(after), int64(limit)}, func(q *sqlite.Stmt) error {
+			list = append(list, scanAccount(q, q.ColumnText(numAccountColumns)).Account)
+			return nil
+		})
+	return list, err
+}
+
 type onOldServerKey struct{}
 
 // WithOnOldServer returns a context in which AddAccount, AddAccounts and Import create accounts with

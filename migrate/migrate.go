@@ -168,7 +168,7 @@ func (p *pass) runImport(ctx context.Context) error {
 		return nil
 	}
 	// The period ends here too, because the operator can close the account without an import.
-	if err := p.store.beginPeriod(ctx); err != nil {
+	if err := p.store.beginPeriod(ctx, p.store.setPending(false), markInUse()); err != nil {
 		return err
 	}
 	if err := p.SetMigrating(ctx, false); err != nil {
@@ -244,6 +244,9 @@ func (p *pass) begin(ctx context.Context) ([]transfer.Folder, error) {
 		if same, err = p.recognize(ctx, folders); err != nil {
 			return nil, err
 		}
+	}
+	if err := p.recordStart(ctx, same); err != nil {
+		return nil, err
 	}
 	if !p.DryRun && !p.Migrating {
 		if err := p.store.beginPeriod(ctx); err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/rules"
@@ -125,6 +126,8 @@ type stateStore struct {
 	prefix string // key of the head record
 
 	period     string
+	pending    bool // see pendingPrefix
+	imported   bool // a pass from any source has started before
 	generation string
 	parts      map[string]bool // keys of the stored parts
 	saved      [sha256.Size]byte
@@ -139,12 +142,17 @@ func loadState(ctx context.Context, to Destination, source string) (*stateStore,
 	s := &stateStore{to: to, prefix: fmt.Sprintf("%016x", hash(source)), parts: map[string]bool{}, scripts: map[string][]byte{}}
 	values, count := map[string][]byte{}, 0
 	err := to.Client.Records(ctx, to.Account, func(r storage.Record) error {
+		if r.Kind == storage.ImportRecord && r.Key != fixedtext.CopyLockKey {
+			s.imported = true
+		}
 		switch {
 		case r.Kind == storage.FilterRecord && r.Key == rules.FiltersKey:
 			s.hasRules = true
 		case r.Kind == storage.FilterRecord && r.Key == sievestore.ActiveKey:
 			s.hasActive = true
 		case r.Kind != storage.ImportRecord:
+		case r.Key == pendingPrefix+s.prefix:
+			s.pending = true
 		case r.Key == periodKey:
 			s.period = string(r.Value)
 		case strings.HasPrefix(r.Key, scriptLedgerPrefix):
@@ -174,10 +182,10 @@ func (s *stateStore) partKey(generation string, i int) string {
 	return s.prefix + "/" + generation + strconv.Itoa(i)
 }
 
-// beginPeriod starts a new migration period.
-func (s *stateStore) beginPeriod(ctx context.Context) error {
-	s.period = rand.Text()
-	return s.change(ctx, []storage.RecordChange{{Kind: storage.ImportRecord, Key: periodKey, Value: []byte(s.period)}})
+// beginPeriod starts a new migration period, after applying the given changes.
+func (s *stateStore) beginPeriod(ctx context.Context, changes ...storage.RecordChange) error {
+	s.period = rand.Text() + periodSuffix
+	return s.change(ctx, append(changes, storage.RecordChange{Kind: storage.ImportRecord, Key: periodKey, Value: []byte(s.period)}))
 }
 
 // save stores the state if it has changed. It fails with covey.Limit if the state does not fit.

@@ -162,6 +162,17 @@ func (c *Client) Records(ctx context.Context, a Account, fn func(storage.Record)
 	}.pages(ctx, c, eachItem(func(r *storage.Record) error { return fn(*r) }))
 }
 
+// RecordAfter returns an account's first record of a kind whose key is greater than after, or the zero
+// Record if there is none.
+func (c *Client) RecordAfter(ctx context.Context, a Account, kind storage.RecordKind, after string) (storage.Record, error) {
+	req := recordsRequest{Account: a.ID, Kind: kind, After: after, Limit: 1}
+	p, _, err := query[page[storage.Record]](ctx, c, a.Shard, opRecords, req)
+	if len(p.Items) == 0 || p.Items[0].Kind != kind {
+		return storage.Record{}, err
+	}
+	return p.Items[0], nil
+}
+
 // Queue calls fn for each delivery in a shard's delivery queue.
 func (c *Client) Queue(ctx context.Context, shard covey.ShardID, fn func(*storage.Queued) error) error {
 	return pager[queueRequest, storage.Queued]{

@@ -33,7 +33,7 @@ type importCmd struct {
 type importFlags struct {
 	dataFlags
 	List            string    `help:"Import the accounts listed in this file, one per line, or - for standard input." placeholder:"FILE"`
-	More            bool      `help:"More passes will follow: keep the account deferring mail and rejecting logins. The first pass without this flag opens it."`
+	More            bool      `help:"More passes will follow: keep the account deferring mail and rejecting logins. The first pass without this flag opens it. With --list, skip the accounts that such a pass has opened."`
 	DryRun          bool      `help:"Show what would happen, and change nothing."`
 	Exclude         []string  `help:"Leave out this folder and its subfolders. Can be repeated." placeholder:"FOLDER" sep:"none"`
 	Map             folderMap `help:"Store the folder or label FROM, and its subfolders, under the name TO. Can be repeated." placeholder:"FROM=TO"`

@@ -21,6 +21,7 @@ type importSummary struct {
 	FailedAccounts int  `json:"failedAccounts"` // with any failure
 	NotStarted     int  `json:"notStarted"`     // because of an interruption
 	Migrating      int  `json:"migrating"`      // accounts that are not open yet
+	AlreadyMoved   int  `json:"alreadyMoved"`   // accounts that were skipped and stay open
 	DryRun         bool `json:"dryRun"`
 
 	total, done int
@@ -40,6 +41,9 @@ func (r *importRun) record(result importResult) {
 	}
 	if result.Migrating {
 		s.Migrating++
+	}
+	if result.AlreadyMoved {
+		s.AlreadyMoved++
 	}
 	if result.OnOldServer {
 		s.onOldServer++
@@ -63,6 +67,10 @@ const shownProblems = 20
 
 func (r *importRun) printResult(result *importResult) {
 	out, name := r.std.out, oneLine(result.Address)
+	if result.AlreadyMoved {
+		fmt.Fprintf(out, "%s: skipped, because its final pass has finished; the account stays open\n", name)
+		return
+	}
 	if result.Line != 0 && result.Error != "" {
 		name = strings.TrimSuffix(fmt.Sprintf("line %d: %s", result.Line, name), ": ")
 	}
@@ -160,6 +168,9 @@ func (r *importRun) finish(ctx context.Context) error {
 		fmt.Fprintf(r.std.out, "\n  ],%s\n", totals[1:])
 	} else if s.total > 1 {
 		fmt.Fprintf(r.std.out, "total for %s: %s\n", plural(s.done, "account"), r.describeCounts(s.Counts))
+	}
+	if s.AlreadyMoved > 0 && !r.JSON {
+		fmt.Fprintf(r.std.out, "%s already moved; to import into one again, name it instead of --list, or leave out --more\n", plural(s.AlreadyMoved, "account"))
 	}
 	if r.DryRun && !r.JSON {
 		fmt.Fprintln(r.std.out, "dry run: nothing was changed")

@@ -82,7 +82,7 @@ func (f importFlags) run(ctx context.Context, std stdio, jobs []importer.Job, op
 	}
 	r := &importRun{importFlags: f, std: std, progress: newImportMeter(std, len(jobs)), summary: importSummary{DryRun: f.DryRun, total: len(jobs)}}
 	cfg := importer.Config{
-		Admin: client, Open: open, Concurrency: f.Jobs, Exclude: f.Exclude,
+		Admin: client, Open: open, Concurrency: f.Jobs, Exclude: f.Exclude, SkipMoved: f.More && f.List != "",
 		Options:     migrate.Options{DryRun: f.DryRun, MaxSize: int64(f.MaxSize), Map: f.Map, AllowMassDelete: f.AllowMassDelete, More: f.More, RestoreDeleted: f.RestoreDeleted},
 		NewProgress: r.progress.account, OnProblem: r.logProblem, OnResult: func(result importer.Result) { r.record(explainImport(ctx, result)) },
 	}

@@ -42,5 +42,8 @@ const (
 // CopyLockKey is the key of the ImportRecord with which package transfer locks an account.
 const CopyLockKey = "lock"
 
+// InUseKey is the key of the ImportRecord with which package migrate marks an account that has been in use.
+const InUseKey = "used"
+
 // QuotaWarningKey is the key of the PreferencesRecord that says which quota warning a user has had.
 const QuotaWarningKey = "quota-warning"

@@ -379,6 +379,7 @@ func (s *Server) addClusterServices(cfg Config) {
 			s.users.AddStatus,
 			s.users.AddQuotaStatus,
 			s.leavers.AddStatus,
+			status.NewLockouts(cfg.Directory, transfer.NewClient(s.transfers.Transfer)).AddStatus,
 		},
 		Logger: s.log,
 	})

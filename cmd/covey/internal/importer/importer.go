@@ -37,14 +37,15 @@ type Result struct {
 	Address string `json:"address"`
 	Line    int    `json:"line,omitempty"` // in the list
 	migrate.Report
-	OnOldServer bool `json:"onOldServer,omitempty"` // migrating, and its new mail follows a split route
+	OnOldServer  bool `json:"onOldServer,omitempty"`  // migrating, and its new mail follows a split route
+	AlreadyMoved bool `json:"alreadyMoved,omitempty"` // left alone because of Config.SkipMoved
 
 	Err     error      `json:"-"` // why the pass did not start or did not finish
 	Started time.Time  `json:"-"` // zero if the pass did not start
 	User    admin.User `json:"-"` // with its size after the pass; zero if the pass did not start
 }
 
-// A Config describes an import. All fields except Exclude are required. The functions are called
+// A Config describes an import. All fields except Exclude and SkipMoved are required. The functions are called
 // concurrently.
 type Config struct {
 	Admin       *admin.Client
@@ -53,6 +54,7 @@ type Config struct {
 	Concurrency int             // accounts
 	Options     migrate.Options // for all accounts; Run sets the functions and what depends on the account or source
 	Exclude     []string        // source folders to leave out, with their subfolders
+	SkipMoved   bool            // leave out open accounts whose final pass from the same source has finished
 
 	NewProgress func() func(migrate.Counts, int) // returns Options.OnProgress for one account
 	OnProblem   func(address string, p migrate.Problem)
@@ -156,6 +158,12 @@ func (r *run) runPass(ctx context.Context, job Job, to migrate.Destination, user
 		return err
 	}
 	defer src.Close()
+	if r.SkipMoved && !user.Migrating {
+		result.AlreadyMoved, err = migrate.Finished(ctx, to, name)
+		if err != nil || result.AlreadyMoved {
+			return err
+		}
+	}
 	opts := r.options(user)
 	opts.Source, opts.ShareBodies = name, strings.HasPrefix(name, "mbox:")
 	opts.OnProblem = func(p migrate.Problem) { r.OnProblem(job.Address, p) }

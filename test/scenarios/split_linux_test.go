@@ -27,6 +27,20 @@ const (
 	splitPeople = 10 // the first is new, and has never had a mailbox on the old server
 )
 
+// These accounts pass mail to the assistant. They are not on the list, or the assistant would get it twice.
+const (
+	splitDesk    = "desk@example.org"    // forwards, and moves while the old server is down
+	splitSales   = "sales@example.org"   // forwards, and moves while it is up
+	splitManager = "manager@example.org" // has a Sieve redirect, and keeps a copy
+	splitLeaver  = "leaver@example.org"  // forwards after leaving
+)
+
+func splitAssistant() string { return employee(0) }
+
+func splitAccounts() []string {
+	return append(splitStaff(), splitDesk, splitSales, splitManager, splitLeaver)
+}
+
 func splitStaff() (addresses []string) {
 	for i := range splitPeople {
 		addresses = append(addresses, employee(i))
@@ -44,16 +58,18 @@ type splitDomain struct {
 	old   *oldServer
 	load  *splitLoad
 
+	moved []string // the accounts that have had their final pass
+
 	killed    int            // index in nodes
 	uncertain map[string]int // the attempts that the killed node left open, by recipient
 }
 
-// TestSplitDomain follows docs/guides/split-domains.md under load. The second of three batches moves while
-// a node is dead. Every acknowledged message must be in its recipients' Inboxes once; see countUncertain for the
-// one exception that SMTP forces.
+// TestSplitDomain follows docs/guides/split-domains.md under load, and repeats every step. One batch moves while
+// the old server is down, and one while a node is dead. Every acknowledged message must be in its recipients'
+// Inboxes once; see countUncertain for the one exception that SMTP forces.
 func TestSplitDomain(t *testing.T) {
 	prefix := postfix(t)
-	if err := thirdparty.DovecotMissing(); err != nil {
+	if err := errors.Join(thirdparty.DovecotMissing(), thirdparty.PigeonholeMissing()); err != nil {
 		t.Skip(err)
 	}
 	if !alone(t) {
@@ -65,24 +81,27 @@ func TestSplitDomain(t *testing.T) {
 	stop := s.load.start()
 	defer stop()
 	s.load.await()
-	report := s.importMail(staff[1:], "--more")
-	if !strings.Contains(report, "old server, which gets their new mail: 9.") || strings.Contains(report, "defer mail") {
+	report := s.importMail(splitAccounts()[1:], "--more")
+	if !strings.Contains(report, "old server, which gets their new mail: 13.") || strings.Contains(report, "defer mail") {
 		t.Errorf("the report of the first pass does not say where new mail goes:\n%s", report)
 	}
 
 	s.leaveInOldQueue(staff[1])
 	s.move(staff[1:4])
 	s.old.run("postsuper", "-H", "ALL")
+	s.moveDuringOutage()
+	s.leave()
 	s.killSender()
 	s.move(staff[4:7])
 	s.start(s.killed)
 	s.load.await()
-	s.move(staff[7:])
+	s.move(append(staff[7:], splitSales, splitManager))
 
 	stop()
 	s.drain()
-	s.covey("route", "remove", "split", "example.org")
-	for _, address := range staff {
+	s.onlyOnce("route", "remove", "split", "example.org")
+	s.covey("user", "set", splitLeaver, "--enable") // to read the mailbox
+	for _, address := range splitAccounts() {
 		s.checkMailbox(address)
 	}
 	t.Logf("%d messages", len(s.load.sent))
@@ -143,17 +162,38 @@ func (s *splitDomain) covey(args ...string) string {
 	return out
 }
 
-func (s *splitDomain) prepare() {
-	if err := s.load.send(fromOldServer, "history", splitStaff()[1:]...); err != nil {
+// twice runs a command that can be repeated.
+func (s *splitDomain) twice(args ...string) {
+	s.t.Helper()
+	s.covey(args...)
+	s.covey(args...)
+}
+
+// onlyOnce runs a command, and checks that its repetition is rejected.
+func (s *splitDomain) onlyOnce(args ...string) {
+	s.t.Helper()
+	s.covey(args...)
+	if out, err := s.admin.Covey(s.t.Context(), "", args...); err == nil {
+		s.t.Errorf("%q succeeded again: %s", args, out)
+	}
+}
+
+func (s *splitDomain) send(from side, subject string, to ...string) {
+	s.t.Helper()
+	if err := s.load.send(from, subject, to...); err != nil {
 		s.t.Fatal(err)
 	}
+}
+
+func (s *splitDomain) prepare() {
+	s.send(fromOldServer, "history", append(splitStaff()[1:], splitLeaver)...)
 	s.old.awaitDeliveries()
-	s.covey("domain", "add", "example.org")
-	s.covey("user", "import", s.old.path("dovecot/users"), "--on-old-server")
+	s.onlyOnce("domain", "add", "example.org")
+	s.twice("user", "import", s.old.path("dovecot/users"), "--on-old-server")
 	command(s.t, officePassword+"\n", covey, "user", "add", employee(0), "--data", s.admin.Data)
 	s.load.moved.Add(1)
-	s.covey("alias", "import", s.old.path("virtual"))
-	s.covey("route", "add", "split", "example.org", "--via", "old.example.org", "--tls", "opportunistic",
+	s.twice("alias", "import", s.old.path("virtual"))
+	s.onlyOnce("route", "add", "split", "example.org", "--via", "old.example.org", "--tls", "opportunistic",
 		"--client", oldServerIP, "--client", siteHost(0), "--client", siteHost(1), "--client", siteHost(2))
 }
 
@@ -170,9 +210,7 @@ func (s *splitDomain) importMail(addresses []string, flags ...string) string {
 func (s *splitDomain) leaveInOldQueue(to string) {
 	sides := []side{fromOutside, fromOldServer, fromCovey}
 	for _, from := range sides {
-		if err := s.load.send(from, "late-"+string(from), to); err != nil {
-			s.t.Fatal(err)
-		}
+		s.send(from, "late-"+string(from), to)
 	}
 	waitFor(s.t, "the held messages", func() string {
 		if held := s.old.queued("hold"); len(held) != len(sides) {
@@ -185,18 +223,82 @@ func (s *splitDomain) leaveInOldQueue(to string) {
 // move has the steps of "Move a batch". Mail arrives between them.
 func (s *splitDomain) move(batch []string) {
 	for _, address := range batch {
-		s.covey("user", "set", address, "--no-on-old-server")
+		s.twice("user", "set", address, "--no-on-old-server")
 	}
 	s.load.await()
 	s.old.addTransports(batch)
 	s.old.reload()
 	s.old.awaitDeliveries()
+	s.old.removeForwarding(batch)
+	s.old.reload()
+	s.old.awaitDeliveries()
 	s.load.await()
-	s.importMail(batch)
+	s.finish(batch)
 	s.old.run("postqueue", "-f")
-	s.covey("queue", "retry", "--all")
-	s.load.moved.Add(int64(len(batch)))
+	s.twice("queue", "retry", "--all")
 	s.load.await()
+}
+
+// finish runs the final pass, and then repeats the earlier steps, which must close no account.
+func (s *splitDomain) finish(batch []string) {
+	s.importMail(batch)
+	s.importMail(batch)
+	s.moved = append(s.moved, batch...)
+	for _, address := range batch {
+		s.covey("user", "set", address, "--no-on-old-server")
+		if slices.Contains(splitStaff(), address) {
+			s.load.moved.Add(1)
+		}
+	}
+	s.covey("user", "import", s.old.path("dovecot/users"), "--on-old-server")
+	s.covey("alias", "import", s.old.path("virtual"))
+	report := s.importMail(splitAccounts()[1:], "--more")
+	for _, address := range splitAccounts()[1:] {
+		if strings.Contains(report, address+": skipped") != slices.Contains(s.moved, address) {
+			s.t.Fatalf("the pass must skip exactly %q, but differs for %s", s.moved, address)
+		}
+	}
+}
+
+// moveDuringOutage moves an account that forwards while its mail waits for the old server.
+func (s *splitDomain) moveDuringOutage() {
+	s.load.pause.Lock() // if Postfix stopped during a delivery, it would repeat it
+	defer s.load.pause.Unlock()
+	s.drain()
+	s.drain() // what Covey has just passed to Postfix
+	s.old.postfix.Stop()
+	for _, from := range []side{fromOutside, fromCovey} {
+		for i, to := range []string{splitDesk, splitSales, splitManager, splitList} {
+			s.send(from, fmt.Sprintf("outage-%s-%d", from, i), to)
+		}
+	}
+	batch := []string{splitDesk}
+	s.twice("user", "set", splitDesk, "--no-on-old-server")
+	s.old.addTransports(batch)
+	s.old.removeForwarding(batch)
+	s.finish(batch)
+	if err := s.old.postfix.Restart(s.t.Context()); err != nil {
+		s.t.Fatal(err)
+	}
+	s.twice("queue", "retry", "--all")
+	s.drain()
+}
+
+// leave lets someone leave who has not moved yet. That can take effect only after the move.
+func (s *splitDomain) leave() {
+	args := []string{"user", "leave", splitLeaver, "--disable", "--forward", splitAssistant()}
+	out, err := s.admin.Covey(s.t.Context(), "", args...)
+	if !strings.Contains(fmt.Sprint(out, err), "old server") {
+		s.t.Errorf("user leave does not mention the old server: %v\n%s", err, out)
+	}
+	s.move([]string{splitLeaver})
+	s.twice(args...)
+	s.load.await()
+	for _, from := range []side{fromOutside, fromOldServer, fromCovey} {
+		subject := "farewell-" + string(from)
+		s.send(from, subject, splitLeaver)
+		s.load.record(from, subject, splitMessage{[]string{splitLeaver, splitAssistant()}, true})
+	}
 }
 
 // killSender kills the node that last passed a message to the old server.
@@ -208,9 +310,7 @@ func (s *splitDomain) killSender() {
 			s.killed = i
 		}
 	}
-	if err := s.load.send(fromOutside, "in-flight", splitList); err != nil {
-		s.t.Fatal(err)
-	}
+	s.send(fromOutside, "in-flight", splitList)
 	s.nodes[s.killed].Kill()
 	s.admin = s.nodes[(s.killed+1)%len(s.nodes)]
 	s.countUncertain()
@@ -225,7 +325,9 @@ func (s *splitDomain) countUncertain() {
 	for _, m := range s.queue().Outgoing {
 		for _, to := range m.Recipients {
 			if to.State == "sending" && to.Node == id {
-				s.uncertain[to.Address]++
+				for _, address := range mailboxesOf([]string{to.Address}) {
+					s.uncertain[address]++
+				}
 			}
 		}
 	}
@@ -255,7 +357,7 @@ func (s *splitDomain) queue() (q splitQueue) {
 
 func (s *splitDomain) drain() {
 	waitFor(s.t, "empty queues", func() string {
-		// Mail only flows from the old server to Covey now, so that is the order in which to look.
+		// After the last batch, mail only flows from the old server to Covey, so that is the order in which to look.
 		ids := s.old.queued("incoming", "active", "deferred", "hold")
 		if len(ids) > 0 {
 			s.old.run("postqueue", "-f")

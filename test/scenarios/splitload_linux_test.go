@@ -42,6 +42,7 @@ type splitMessage struct {
 type splitLoad struct {
 	t     *testing.T
 	moved atomic.Int64 // the people with a lower number use Covey
+	pause sync.RWMutex // locked to stop the writers
 
 	mu       sync.Mutex
 	sent     map[string]splitMessage // by subject
@@ -60,8 +61,10 @@ func (l *splitLoad) start() (stop func()) {
 				}
 				staff := rand.Perm(splitPeople)
 				a, b := employee(staff[0]), employee(staff[1])
-				choices := [][]string{{a}, {a, b}, {strings.Replace(a, "@", "+detail@", 1)}, {splitList}}
+				choices := [][]string{{a}, {a, b}, {strings.Replace(a, "@", "+detail@", 1)}, {splitList}, {splitDesk}, {splitSales}, {splitManager}}
+				l.pause.RLock()
 				_ = l.send(from, fmt.Sprintf("%s-%d", from, n), choices[n%len(choices)]...) // deferrals are expected
+				l.pause.RUnlock()
 			}
 		})
 	}
@@ -169,10 +172,16 @@ func splitBody(subject string) string { return "\r\n.A dot, and the text of " + 
 
 func mailboxesOf(recipients []string) (mailboxes []string) {
 	for _, address := range recipients {
-		if address == splitList {
+		switch address {
+		case splitList:
 			return splitStaff()
+		case splitDesk, splitSales:
+			mailboxes = append(mailboxes, splitAssistant())
+		case splitManager:
+			mailboxes = append(mailboxes, address, splitAssistant())
+		default:
+			mailboxes = append(mailboxes, strings.Replace(address, "+detail", "", 1))
 		}
-		mailboxes = append(mailboxes, strings.Replace(address, "+detail", "", 1))
 	}
 	return mailboxes
 }

@@ -18,13 +18,22 @@ import (
 //go:embed testdata/split.cf
 var splitPostfixConf string
 
+const splitDovecotConf = `
+hostname = old.example.org
+submission_host = ` + oldServerIP + `:25
+protocol lmtp {
+  mail_plugins = sieve
+}
+`
+
 // An oldServer is the Postfix and Dovecot that a domain moves away from.
 type oldServer struct {
-	t         *testing.T
-	prefix    string // where Postfix is unpacked
-	dir       string
-	master    int    // Postfix's process ID
-	transport string // the text of the table
+	t          *testing.T
+	prefix     string // where Postfix is unpacked
+	dir        string
+	postfix    *thirdparty.Server
+	forwarders []string // the accounts that the virtual table forwards to the assistant
+	transport  string   // the text of the table
 }
 
 func startOldServer(t *testing.T, prefix string) *oldServer {
@@ -36,28 +45,29 @@ func startOldServer(t *testing.T, prefix string) *oldServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &oldServer{t: t, prefix: prefix, dir: dir}
+	s := &oldServer{t: t, prefix: prefix, dir: dir, forwarders: []string{splitDesk, splitSales}}
 	var accounts []thirdparty.Account
-	for _, address := range splitStaff()[1:] {
+	for _, address := range splitAccounts()[1:] {
 		accounts = append(accounts, thirdparty.Account{Address: address, Hash: "{PLAIN}" + officePassword})
 	}
-	dovecot, err := thirdparty.StartDovecot(t.Context(), s.path("dovecot"), accounts)
+	dovecot, err := thirdparty.StartDovecotWith(t.Context(), s.path("dovecot"), accounts, splitDovecotConf)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(dovecot.Stop)
-	s.write("mailboxes", strings.Join(splitStaff(), " OK\n")+" OK\n")
-	s.write("virtual", splitList+" "+strings.Join(splitStaff(), ", ")+"\n")
+	s.createHomes()
+	s.write("mailboxes", strings.Join(splitAccounts(), " OK\n")+" OK\n")
+	s.removeForwarding(nil)
 	s.write("main.cf", "compatibility_level = 3.6\nmail_owner = news\nsetgid_group = uucp\nshlib_directory = no\n") // for postmap
 	s.addTransports(splitStaff()[:1])
 	server, err := thirdparty.RunPostfix(t.Context(), thirdparty.PostfixSetup{
 		Prefix: prefix, Dir: dir, Addr: oldServerIP + ":25", Main: splitPostfixConf,
-		Settings: map[string]any{"IP": oldServerIP, "Auth": dovecot.Addr["auth"], "LMTP": dovecot.Addr["lmtp"]},
+		Settings: map[string]any{"IP": oldServerIP, "Auth": dovecot.Addr["auth"]},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.master = server.PID
+	s.postfix = server
 	t.Cleanup(func() {
 		server.Stop()
 		if t.Failed() {
@@ -65,6 +75,29 @@ func startOldServer(t *testing.T, prefix string) *oldServer {
 		}
 	})
 	return s
+}
+
+// createHomes creates the manager's script, and the Maildirs of the accounts that get no mail.
+func (s *oldServer) createHomes() {
+	for _, address := range []string{splitDesk, splitSales, splitManager} {
+		dir := s.maildir(address)
+		command(s.t, "", "mkdir", "-p", dir+"/cur", dir+"/new", dir+"/tmp")
+	}
+	s.write("dovecot/mail/"+splitManager+"/.dovecot.sieve", fmt.Sprintf("redirect %q;\nkeep;\n", splitAssistant()))
+	command(s.t, "", "chown", "-R", "mail:", s.path("dovecot/mail"))
+}
+
+// removeForwarding writes the virtual table without the given accounts.
+func (s *oldServer) removeForwarding(moved []string) {
+	s.forwarders = slices.DeleteFunc(s.forwarders, func(address string) bool { return slices.Contains(moved, address) })
+	table := splitList + " " + strings.Join(splitStaff(), ", ") + "\n"
+	for _, address := range s.forwarders {
+		table += address + " " + splitAssistant() + "\n"
+	}
+	s.write("virtual.new", table) // a process that starts now must not read half of it
+	if err := os.Rename(s.path("virtual.new"), s.path("virtual")); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 func (s *oldServer) path(name string) string { return filepath.Join(s.dir, name) }
@@ -119,8 +152,8 @@ func (s *oldServer) addTransports(addresses []string) {
 // reload does what "postfix reload" does, and waits for the exit of the queue manager, which may have
 // routed messages by the previous table.
 func (s *oldServer) reload() {
-	qmgr := strings.TrimSpace(command(s.t, "", "pgrep", "-x", "-P", fmt.Sprint(s.master), "qmgr"))
-	if err := syscall.Kill(s.master, syscall.SIGHUP); err != nil {
+	qmgr := strings.TrimSpace(command(s.t, "", "pgrep", "-x", "-P", fmt.Sprint(s.postfix.PID), "qmgr"))
+	if err := syscall.Kill(s.postfix.PID, syscall.SIGHUP); err != nil {
 		s.t.Fatal(err)
 	}
 	waitFor(s.t, "the reload", func() string {

@@ -32,6 +32,9 @@ func (u *User) Busy(ctx context.Context, address covey.Address, start, end time.
 	if err != nil {
 		return nil, err
 	}
+	if err := owner.CheckMigrating(); err != nil { // the calendars are still on the old server
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, busyTimeout)
 	defer cancel()
 	list, err := u.reach(ctx, owner)

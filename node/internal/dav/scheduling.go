@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ical"
 	"github.com/covey-mail/covey/internal/itip"
 	usercal "github.com/covey-mail/covey/internal/service/calendars"
@@ -147,7 +148,9 @@ func (b busyRequest) answer(ctx context.Context, q *request, attendee *ical.Line
 		return unknown
 	}
 	if err != nil {
-		q.handler.cfg.Logger.Warn("cannot read busy times", "address", address.String(), "err", err)
+		if !errors.Is(err, directory.ErrMigrating) {
+			q.handler.cfg.Logger.Warn("cannot read busy times", "address", address.String(), "err", err)
+		}
 		return tag("C:request-status", "5.1;Service unavailable")
 	}
 	cal := ical.FreeBusy(b.period, periods, time.Now().UTC())

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/internal/ical"
 	"github.com/covey-mail/covey/internal/service/collection"
@@ -146,6 +147,11 @@ func TestBusyRequest(t *testing.T) {
 	for _, address := range []string{"eve@example.net", "nobody@example.net", "nobody@example.org", "a@example.com", ""} {
 		ask(address).want(200, "3.7;")
 	}
+	unmoved := directory.SetOnOldServer{Account: ann.add("ivy@example.org").account.ID, On: true}
+	if _, err := ann.dir.RouteEditor().SetOnOldServer(t.Context(), unmoved); err != nil {
+		t.Fatal(err)
+	}
+	ask("ivy@example.org").want(200, "5.1;", "!FREEBUSY")
 	ann.outage = covey.Unavailable
 	ask("bob@example.org").want(200, "5.1;", "!FREEBUSY")
 

@@ -14,7 +14,7 @@ const (
 // flash stores a message for the next page in a cookie. It is sealed, because other servers on the
 // same host can set cookies too.
 func (v *request) flash(text string) {
-	v.setCookie(noticeCookie, v.session.token.seal(noticeCookie, []byte(textclean.Line(text, maxNotice))), 60)
+	v.setCookie(noticeCookie, v.session.token.seal(noticeCookie, []byte(textclean.Line(text+v.notes, maxNotice))), 60)
 }
 
 // takeNotice returns the message that flash stored, if any, and deletes it.

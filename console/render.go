@@ -138,7 +138,7 @@ func (v *request) render(status int, name, title string, page any) {
 	p := view{Title: title, Page: page, request: v}
 	if v.session != nil {
 		p.User, p.Role, p.Node = v.session.account.Address.String(), roleLabel(v.caller.Role), v.s.cfg.Hostname
-		p.Sections, p.Notice = v.sections(), v.takeNotice()
+		p.Sections, p.Notice = v.sections(), v.takeNotice()+v.notes
 	}
 	var b bytes.Buffer
 	if err := v.s.renderer.pages[name].ExecuteTemplate(&b, "base", p); err != nil {

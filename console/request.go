@@ -31,6 +31,8 @@ type request struct {
 	session *session // nil on public routes
 	caller  control.Caller
 
+	notes string // the notices of the operations so far, for the next page that is shown
+
 	shownAccount covey.AccountID // the account whose page is being shown, if any; see sameAccount
 
 	rejected      *userError        // set while a form is shown again after an error

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/node/control"
 )
 
@@ -55,6 +56,7 @@ func (v *request) authenticate() error {
 	}
 	v.session, v.caller = &session{token: t, account: account, mustEnroll: mustEnroll}, caller
 	v.ctx = control.WithCaller(v.ctx, caller)
+	v.ctx = notice.With(v.ctx, func(text string) { v.notes += " Note: " + text + "." })
 	return nil
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"github.com/covey-mail/covey/bench/paper"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -114,6 +115,7 @@ func run(ctx context.Context, args []string, io stdio) int {
 	for _, w := range unknownVariables(os.Environ()) {
 		io.warn("%s", w)
 	}
+	ctx = notice.With(ctx, func(text string) { io.warn("%s", text) })
 	exit := -1
 	parser, err := kong.New(newCommands(), kong.Name("covey"), kong.Description("A clustered mail server."),
 		kong.Writers(io.out, io.err), kong.Exit(func(code int) { exit = code }),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/node/control"
 )
 
@@ -94,6 +95,7 @@ func (s *Server) admit(rt route, hc huma.Context, next func(huma.Context)) {
 	setWriteDeadline(w, class.timeout)
 	ctx, cancel := context.WithTimeout(r.Context(), class.timeout)
 	defer cancel()
+	ctx = notice.With(ctx, func(text string) { w.Header().Add(notice.Header, text) })
 	next(huma.WithContext(hc, ctx))
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/fixedtext"
+	"github.com/covey-mail/covey/internal/notice"
 )
 
 // MaxRequest is the size limit of a request body, in bytes.
@@ -55,7 +56,8 @@ func Handle[Req, Resp any](mux *http.ServeMux, name string, fn func(context.Cont
 		// Clear the server's read deadline. It is meant for receiving the request, but would also
 		// cancel the context of a long operation.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
-		resp, err := fn(r.Context(), req)
+		ctx := notice.With(r.Context(), func(text string) { w.Header().Add(notice.Header, text) })
+		resp, err := fn(ctx, req)
 		if err != nil {
 			reply(w, http.StatusUnprocessableEntity, Error{covey.KindOf(err), err.Error()})
 			return
@@ -126,6 +128,9 @@ func (c *Client) Do(ctx context.Context, name string, req, resp any) error {
 		return c.explain(err)
 	}
 	defer httpResp.Body.Close()
+	for _, text := range httpResp.Header.Values(notice.Header) {
+		notice.Add(ctx, text)
+	}
 	return decode(httpResp, resp)
 }
 

@@ -3,9 +3,11 @@ package control
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -31,7 +33,7 @@ func (s *Server) changeUsers(ctx context.Context, r admin.BulkRequest) ([]admin.
 		}
 		err = s.checkBulkAccount(ctx, a)
 		if err == nil {
-			o.Warning, err = change(ctx, a.Address)
+			o.Warning, err = change.withNotices(ctx, a.Address)
 		}
 		outages++
 		if !errors.Is(err, covey.Unavailable) && !errors.Is(err, covey.Unknown) {
@@ -63,6 +65,17 @@ func (s *Server) checkBulkAccount(ctx context.Context, a admin.BulkAccount) erro
 
 // An accountChange changes one account.
 type accountChange func(ctx context.Context, address string) (warning string, err error)
+
+// withNotices makes the change, and adds its notices to the warning, so that each account has its own.
+func (change accountChange) withNotices(ctx context.Context, address string) (string, error) {
+	var warnings []string
+	ctx = notice.With(ctx, func(text string) { warnings = append(warnings, text) })
+	warning, err := change(ctx, address)
+	if warning != "" {
+		warnings = append(warnings, warning)
+	}
+	return strings.Join(warnings, "; "), err
+}
 
 // bulkChange validates a request and returns its change.
 func (s *Server) bulkChange(r admin.BulkRequest) (accountChange, error) {

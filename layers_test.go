@@ -106,6 +106,7 @@ var layers = map[string]int{
 	"node/internal/compaction":    11,
 	"node/internal/invite":        11,
 	"node/internal/importjob":     11,
+	"node/internal/accountstate":  10,
 	"node/internal/naming":        10,
 	"node/internal/shardview":     11,
 	"node/internal/transfers":     11,

@@ -349,6 +349,9 @@ func (v *request) confirmRemoval(u admin.User) error {
 		effects[1] = mail + " will be deleted permanently in " + formatDuration(keep) + ", or earlier if a disk runs low. Until then you can recover the account."
 	}
 	effects = append(effects, "Its calendars and contacts will be deleted with the mail.")
+	for _, use := range u.Serves {
+		effects = append(effects, "It is "+use+", which will stop working.")
+	}
 	aliases, err := callIfAllowed(v, ops.AliasesTo, admin.Name{Name: u.Address})
 	if err != nil && !errors.Is(err, covey.NotFound) {
 		return err

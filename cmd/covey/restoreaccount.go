@@ -58,8 +58,8 @@ func (c *restoreCmd) restoreAccount(ctx context.Context, io stdio, src *backup.R
 	if err := plan.findTarget(ctx, c.Into); err != nil {
 		return err
 	}
-	if plan.to.Migrating { // restored messages would take UIDs that the old server may still assign
-		return fmt.Errorf("%s is being migrated: finish the import first", plan.to.Address)
+	if err := plan.to.CheckImported(); err != nil {
+		return err
 	}
 	selection, err := restore.Select(ctx, src, plan.from.Account, c.filter())
 	if admin.NotFound(err) {

@@ -170,7 +170,7 @@ func (c *userSetCmd) Run(ctx context.Context, io stdio) error {
 	u, err := call(ctx, c.dataFlags, ops.UserSet, req)
 	text := "account " + c.Address + " changed"
 	if req.Forward != nil && u.Forward != nil {
-		text += ": it " + forwardText(u.Forward)
+		text += ": it " + forwardText(u.Forward) + forwardDelay(u)
 	} else if req.Forward != nil {
 		text += ": it does not forward"
 	}
@@ -220,7 +220,12 @@ func (c *userShowCmd) Run(ctx context.Context, io stdio) error {
 	case "withdrawn":
 		fmt.Fprintln(io.out, "removed from the external database: it receives no mail, and its stored mail is kept until `covey user remove`")
 	}
-	if u.Deleted != nil {
+	for _, use := range u.Serves {
+		fmt.Fprintln(io.out, "serves as "+use)
+	}
+	if u.Deleted != nil && u.Migrating {
+		fmt.Fprintf(io.out, "deleted mail: %s can be recovered once the import is finished\n", deletedText(*u.Deleted))
+	} else if u.Deleted != nil {
 		fmt.Fprintf(io.out, "deleted mail: %s can be recovered with `covey undelete`\n", deletedText(*u.Deleted))
 	}
 	if u.OnOldServer {
@@ -232,7 +237,7 @@ func (c *userShowCmd) Run(ctx context.Context, io stdio) error {
 		fmt.Fprintln(io.out, c.advice(blockedText(u.Address, u.Blocked)))
 	}
 	if u.Forward != nil {
-		fmt.Fprintln(io.out, forwardText(u.Forward))
+		fmt.Fprintln(io.out, forwardText(u.Forward)+forwardDelay(u))
 	}
 	if !u.InvitationExpires.IsZero() {
 		fmt.Fprintln(io.out, "invitation: not used yet, expires", localTime(u.InvitationExpires))

@@ -45,3 +45,11 @@ func forwardText(f *admin.Forwarding) string {
 	}
 	return text
 }
+
+// forwardDelay continues forwardText for an account whose forwarding does not apply yet.
+func forwardDelay(u admin.User) string {
+	if u.OnOldServer && u.Forward != nil {
+		return ", but only once it has moved from the old server"
+	}
+	return ""
+}

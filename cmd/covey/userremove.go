@@ -176,6 +176,9 @@ func (c *userRemoveCmd) confirm(ctx context.Context, io stdio, aliases []admin.A
 		text = fmt.Sprintf("This will remove the account now. Unless you recover it within %s, Covey will then permanently delete %s and its mail%s.", settings.FormatRetention(*keep), u.Address, mail)
 	}
 	text = "Calendars and contacts are deleted with the account. " + text
+	for _, use := range u.Serves {
+		text = "The account is " + use + ", which will stop working. " + text
+	}
 	if err := io.confirm(ctx, text); err != nil || c.WithAliases || len(aliases) == 0 {
 		return err
 	}

@@ -28,6 +28,22 @@ type Account struct {
 	Migrating bool            `json:"migrating,omitempty"`
 	Removed   time.Time       `json:"removed,omitzero"`    // zero for a current account
 	KeptUntil time.Time       `json:"kept_until,omitzero"` // when a removed account is purged, unless a disk runs low
+
+	OnOldServer bool `json:"on_old_server,omitempty"` // see UserRequest
+}
+
+// CheckImported returns a Conflict error with the next step if the account is being migrated. Mail must
+// not be copied to such an account, because the old server still assigns its UIDs.
+func (a Account) CheckImported() error {
+	switch {
+	case !a.Migrating:
+		return nil
+	case !a.Removed.IsZero():
+		return covey.Errorf(covey.Conflict, "account %s was removed while it was being migrated, so recover it and finish the import first; start with `covey undelete id:%d`", a.Address, a.ID)
+	case a.OnOldServer:
+		return covey.Errorf(covey.Conflict, "account %s is being migrated and is still on the old server, so move it first; run `covey user set %[1]s --no-on-old-server`, and then finish the import", a.Address)
+	}
+	return covey.Errorf(covey.Conflict, "account %s is being migrated; finish the import first", a.Address)
 }
 
 // Found lists the accounts that an address or ID refers to. If there are none, FindAccount fails

@@ -143,8 +143,10 @@ type User struct {
 
 	Blocked LoginBlock `json:"blocked,omitempty"`
 
-	Migrating   bool `json:"migrating,omitempty"` // see UserRequest
-	OnOldServer bool `json:"on_old_server,omitempty"`
+	Migrating   bool     `json:"migrating,omitempty"` // see UserRequest
+	OnOldServer bool     `json:"on_old_server,omitempty"`
+	Serves      []string `json:"serves,omitempty"` // what depends on it, such as "the sender of host mail"; omitted in lists
+
 	// MigrationID changes whenever the account starts migrating. It is omitted in lists.
 	MigrationID string `json:"migrationId,omitempty"`
 

@@ -99,6 +99,11 @@ func (r *rule[Req, Resp]) call(ctx context.Context, req Req) (resp Resp, err err
 		resp, err = r.limit(ctx, d, req, run)
 	default:
 		resp, err = run(ctx, req)
+		// Not for domain admins, because a removed account may be that of a previous customer.
+		err = s.states.ExplainMissing(ctx, r.name, req, err)
+	}
+	if err == nil {
+		s.states.NoteEffects(ctx, r.name, req)
 	}
 	if err == nil || c.Via == ViaCLI {
 		return resp, err

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 
+	"github.com/covey-mail/covey/node/internal/accountstate"
 	"github.com/covey-mail/covey/node/internal/lifecycle"
 )
 
@@ -56,6 +57,7 @@ func (s *Server) lifecycleSteps() lifecycle.Steps {
 		// invitation. Aliases and forwarding that lead to it do not pass to the address's next owner.
 		BeforeRemove: []lifecycle.RemovalStep{
 			s.holds.KeepHeldMail,
+			s.states.NoteRemoval,
 		},
 		Removed: []lifecycle.Cleanup{
 			s.accountData.ReviewScheduled, // cancels scheduled messages
@@ -63,6 +65,7 @@ func (s *Server) lifecycleSteps() lifecycle.Steps {
 
 		// The directory brings the account back with its ID, but without app passwords or a role.
 		Recovered: []lifecycle.Cleanup{
+			accountstate.NoteRecovered,
 			s.logins.CleanUpSessions,
 		},
 

@@ -59,7 +59,7 @@ func ownTrace(ctx context.Context, d *scope, r admin.TraceRequest, op Operation[
 	return all, err
 }
 
-// involvesClosedMailbox reports whether a traced message is from an account that has a role, or is now
+// involvesClosedMailbox reports whether a traced message is from a protected account, or is now
 // delivered to one, or through one of the scope's aliases to another domain. A domain admin cannot read
 // such mail, and a subject may hold a login code.
 func (d *scope) involvesClosedMailbox(ctx context.Context, e admin.Traced) bool {
@@ -71,7 +71,7 @@ func (d *scope) involvesClosedMailbox(ctx context.Context, e admin.Traced) bool 
 		}
 		accounts, err := dir.Resolve(ctx, addr)
 		return err != nil && !errors.Is(err, covey.NotFound) || slices.ContainsFunc(accounts, func(a directory.Account) bool {
-			return dir.IsAdmin(a.ID) || d.ownsAddress(name) && !d.ownsAddress(a.Address.String())
+			return d.unprotected(ctx, a.ID) != nil || d.ownsAddress(name) && !d.ownsAddress(a.Address.String())
 		})
 	}
 	return closed(e.User) || closed(e.From) || slices.ContainsFunc(e.To, func(to admin.TracedRecipient) bool {

@@ -28,7 +28,26 @@ type scope struct {
 var (
 	errOutside = covey.Errorf(covey.Denied, "%w", covey.Bound("you can manage only your own domains"))
 	errHasRole = covey.Errorf(covey.Denied, "%w", covey.Bound("only an operator can change an admin's account"))
+	errArchive = covey.Errorf(covey.Denied, "%w", covey.Bound("only an operator can change the archive of a journal"))
 )
+
+// unprotected returns Denied if one of the current or removed accounts has a role or is an archive.
+// Access to either would give a domain admin more than their own domains.
+func (d *scope) unprotected(ctx context.Context, ids ...covey.AccountID) error {
+	for _, id := range ids {
+		if d.s.cfg.Directory.IsAdmin(id) {
+			return errHasRole
+		}
+		archive, err := d.s.states.IsArchive(ctx, id)
+		if err != nil {
+			return err
+		}
+		if archive {
+			return errArchive
+		}
+	}
+	return nil
+}
 
 // owns reports whether a domain is in the scope.
 func (d *scope) owns(domain string) bool {
@@ -109,9 +128,10 @@ func (d *scope) changeAddress(ctx context.Context, name string) error {
 	for _, domain := range d.aliasChain(addr.Domain) {
 		for _, local := range []string{addr.Local, base.Local} {
 			a, err := dir.Lookup(ctx, covey.Address{Local: local, Domain: domain})
-			if err == nil && dir.IsAdmin(a.ID) {
-				return errHasRole
-			} else if err != nil && !errors.Is(err, covey.NotFound) {
+			if err == nil {
+				err = d.unprotected(ctx, a.ID)
+			}
+			if err != nil && !errors.Is(err, covey.NotFound) {
 				return err
 			}
 		}
@@ -151,19 +171,19 @@ func (d *scope) account(ctx context.Context, name string) error {
 // changeAccount checks an address or id:N whose current account is changed.
 func (d *scope) changeAccount(ctx context.Context, name string) error {
 	ids, err := d.accounts(ctx, name)
-	if err == nil && d.s.cfg.Directory.IsAdmin(ids[0]) {
-		return errHasRole
+	if err != nil {
+		return err
 	}
-	return err
+	return d.unprotected(ctx, ids[0])
 }
 
 // changeMail is like changeAccount for operations that also reach removed accounts.
 func (d *scope) changeMail(ctx context.Context, name string) error {
 	ids, err := d.accounts(ctx, name)
-	if err == nil && slices.ContainsFunc(ids, d.s.cfg.Directory.IsAdmin) {
-		return errHasRole
+	if err != nil {
+		return err
 	}
-	return err
+	return d.unprotected(ctx, ids...)
 }
 
 // targets checks the destinations of an alias or of an account's forwarding.
@@ -289,7 +309,8 @@ func (d *scope) changeLogin(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		if !d.owns(owner.Address.Domain) || dir.IsAdmin(owner.ID) && owner.ID != CallerOf(ctx).Account {
+		protected := id != CallerOf(ctx).Account && d.unprotected(ctx, id) != nil
+		if !d.owns(owner.Address.Domain) || protected {
 			return errDelegateElsewhere
 		}
 	}

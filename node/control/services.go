@@ -4,8 +4,10 @@ import (
 	"context"
 
 	"github.com/covey-mail/covey/autoconfig"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/accountdata"
+	"github.com/covey-mail/covey/node/internal/accountstate"
 	"github.com/covey-mail/covey/node/internal/aliases"
 	"github.com/covey-mail/covey/node/internal/backupadmin"
 	"github.com/covey-mail/covey/node/internal/compaction"
@@ -21,6 +23,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/mailcopy"
 	"github.com/covey-mail/covey/node/internal/moves"
 	"github.com/covey-mail/covey/node/internal/peers"
+	"github.com/covey-mail/covey/node/internal/pickup"
 	"github.com/covey-mail/covey/node/internal/queues"
 	"github.com/covey-mail/covey/node/internal/routes"
 	"github.com/covey-mail/covey/node/internal/scheduled"
@@ -47,6 +50,7 @@ type services struct {
 	scheduled   scheduled.Guard
 	accountData *accountdata.Service
 	logins      *logins.Service
+	states      *accountstate.Service
 	undelete    *undelete.Service
 	lifecycle   *lifecycle.Service
 
@@ -138,6 +142,10 @@ func (s *Server) addSharedServices(cfg Config) {
 		Interactive: usesConsole,
 		Logger:      s.log,
 	})
+	s.states = accountstate.New(accountstate.Config{
+		Directory:     cfg.Directory,
+		SendsHostMail: func(a directory.Account) bool { return pickup.SendsAs(cfg.Directory, a) },
+	})
 	s.undelete = undelete.New(undelete.Config{
 		Directory:  cfg.Directory,
 		Transfer:   s.transfers.Transfer,
@@ -185,6 +193,7 @@ func (s *Server) addAccountServices(cfg Config) {
 		Logger:          s.log,
 	})
 	s.users = users.New(users.Config{
+		States:      s.states,
 		Transfer:    s.transfers.Transfer,
 		Self:        cfg.Folder.ID,
 		Links:       cfg.Links,
@@ -245,7 +254,7 @@ func (s *Server) addAccountServices(cfg Config) {
 }
 
 func (s *Server) addMailServices(cfg Config) {
-	s.routes = routes.New(routes.Config{Directory: cfg.Directory, Keys: cfg.Keys, Peers: s.peers, Host: cfg.RouteHost})
+	s.routes = routes.New(routes.Config{Directory: cfg.Directory, States: s.states, Keys: cfg.Keys, Peers: s.peers, Host: cfg.RouteHost})
 	s.spam = spamadmin.New(spamadmin.Config{
 		Directory: cfg.Directory,
 		Mailboxes: cfg.Mailboxes,

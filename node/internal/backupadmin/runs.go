@@ -31,7 +31,7 @@ func (s *Service) RestoreMail(ctx context.Context, r admin.BackupRestoreRequest)
 	case found.Current == nil:
 		return admin.BackupRestored{}, covey.Errorf(covey.NotFound, "account %s was removed: recover it first", r.Address)
 	case found.Current.Migrating: // its UIDs are still assigned by the old server
-		return admin.BackupRestored{}, covey.Errorf(covey.Conflict, "account %s is being migrated; finish the import first", r.Address)
+		return admin.BackupRestored{}, found.Current.CheckImported()
 	}
 	res, err := s.cfg.Backups.Restore(ctx, *found.Current, r)
 	if r.DryRun {

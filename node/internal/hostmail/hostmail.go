@@ -69,7 +69,11 @@ func (s *Service) Enable(ctx context.Context, address string) (admin.HostMail, e
 	if err != nil {
 		return admin.HostMail{}, err
 	}
-	if c.Hash != "" || c.Origin != directory.FromCovey {
+	invitation, _, err := s.cfg.Directory.UnusedInvitation(c.ID)
+	if err != nil {
+		return admin.HostMail{}, err
+	}
+	if c.Hash != "" || invitation.Account != 0 || c.Origin != directory.FromCovey {
 		return admin.HostMail{}, covey.Errorf(covey.Exists, "%s is a person's account, and every program on the host could write as them: choose a new address", c.Address)
 	}
 	if err := s.cfg.Pickup.Enable(ctx, c.Account); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/admin"
@@ -193,7 +194,15 @@ func (s *Service) InviteAll(ctx context.Context, by directory.Issuer, r admin.In
 		if err != nil && !errors.Is(err, covey.NotFound) {
 			return nil, err
 		}
-		if err == nil && c.Hash == "" && len(c.Identities()) == 0 && !seen[c.ID] {
+		if err != nil {
+			notice.Add(ctx, "no invitation was created for "+address+", because there is no such account")
+			continue
+		}
+		if err := c.CheckInvitable(); err != nil {
+			notice.Add(ctx, "no invitation was created: "+err.Error())
+			continue
+		}
+		if c.Hash == "" && len(c.Identities()) == 0 && !seen[c.ID] {
 			i, link := s.prepare(b, c.Account)
 			stored, shown, seen[c.ID] = append(stored, i), append(shown, link), true
 		}

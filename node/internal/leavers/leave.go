@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
+	"github.com/covey-mail/covey/node/internal/undelete"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/storage"
 )
@@ -74,6 +75,7 @@ func copyFolder(a covey.Address) string {
 // checkLeave finds what is wrong with a request before anything is changed, and returns the colleague.
 func (s *Service) checkLeave(ctx context.Context, a directory.Account, r admin.LeaveRequest) (colleague directory.Account, err error) {
 	replies := r.Reply != nil && strings.TrimSpace(*r.Reply) != ""
+	needsDisabling := (r.Disable || replies) && !a.Disabled
 	switch {
 	case (replies || r.CopyTo != "") && !feature.Leaving.On(s.cfg.Directory.Level()):
 		return colleague, feature.Leaving.Err()
@@ -84,7 +86,7 @@ func (s *Service) checkLeave(ctx context.Context, a directory.Account, r admin.L
 	case r.Remove && r.CopyTo == "":
 		return colleague, covey.Errorf(covey.Invalid,
 			"the account is removed only once its mail is copied, so name a colleague; to remove it without a copy, run `covey user remove`")
-	case r.Disable && a.Origin != directory.FromCovey:
+	case needsDisabling && a.Origin != directory.FromCovey:
 		return colleague, covey.Errorf(covey.Invalid, "account %s comes from SQL or LDAP: disable it there first", a.Address)
 	case replies && !r.Disable && !a.Disabled:
 		return colleague, covey.Errorf(covey.Invalid, "the reply is sent only while the account is disabled, so disable it too")
@@ -102,7 +104,7 @@ func (s *Service) checkLeave(ctx context.Context, a directory.Account, r admin.L
 	case colleague.Origin == directory.Withdrawn:
 		err = covey.Errorf(covey.Invalid, "account %s has been deleted from SQL or LDAP", colleague.Address)
 	case a.Migrating || colleague.Migrating:
-		err = covey.Errorf(covey.Conflict, "one of the accounts is being migrated; finish the import first")
+		err = cmp.Or(undelete.DescribeAccount(a).CheckImported(), undelete.DescribeAccount(colleague).CheckImported())
 	case s.cfg.Directory.CheckNotCopying(colleague.ID) != nil: // it is probably about to be removed
 		err = covey.Errorf(covey.Conflict, "the mail of %s is itself being copied; choose another colleague", colleague.Address)
 	}

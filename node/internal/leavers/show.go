@@ -45,6 +45,7 @@ func (s *Service) Leaving(ctx context.Context, name string) (l admin.Leaving, er
 	if err != nil {
 		return l, err
 	}
+	l.Settings = append(l.Settings, stateOf(l.Account)...)
 	l.Copy, err = s.MailCopy(ctx, naming.AccountID(a.ID))
 	if err != nil && !errors.Is(err, covey.NotFound) {
 		return l, err
@@ -68,6 +69,29 @@ func (s *Service) Leaving(ctx context.Context, name string) (l admin.Leaving, er
 		l.Problem = cmp.Or(l.Problem, "the account's mailbox is unavailable")
 	}
 	return l, nil
+}
+
+// The kinds of setting that stateOf returns.
+const (
+	settingService   admin.SettingKind = "service"
+	settingMigration admin.SettingKind = "migration"
+)
+
+// stateOf lists what depends on an account, and what keeps its arrangements from taking effect.
+func stateOf(u admin.User) (list []admin.AccountSetting) {
+	add := func(kind admin.SettingKind, detail string) {
+		list = append(list, admin.AccountSetting{Kind: kind, Detail: detail})
+	}
+	for _, use := range u.Serves {
+		add(settingService, use)
+	}
+	switch {
+	case u.OnOldServer:
+		add(settingMigration, "still on the old server: disabling, forwarding and the reply have no effect until the account has moved")
+	case u.Migrating:
+		add(settingMigration, "new mail is deferred until the import is finished")
+	}
+	return list
 }
 
 // memberships lists an account's role, its lists, and the mailboxes and calendars that are shared with it.

@@ -37,6 +37,9 @@ func (l LeaveLookups) Warnings(r admin.LeaveRequest) (warnings []string) {
 	}
 	if r.Remove && r.CopyTo != "" {
 		leaving, _ := l.Leaving(admin.Name{Name: r.Address})
+		for _, use := range leaving.Account.Serves {
+			warnings = append(warnings, "account "+leaving.Account.Address+" is "+use+", which stops working after the removal")
+		}
 		warnings = append(warnings, l.orphanedAliases(r, leaving)...)
 		warnings = append(warnings, uncopiedCollections(r, leaving)...)
 	}

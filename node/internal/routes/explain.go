@@ -152,7 +152,7 @@ func (e *explanation) journals(domains ...string) {
 	for _, domain := range append(domains, e.domains...) {
 		if r, ok := e.table.ForDomain(routing.Journal, domain); ok && !seen[r.Match] {
 			seen[r.Match] = true
-			e.add(r.Archive.String(), r.Name(), "gets a journal report")
+			e.add(r.Archive.String(), r.Name(), reportOutcome(e.dir, r))
 		}
 	}
 }

@@ -119,6 +119,9 @@ func (s *Service) problem(ctx context.Context, r routing.Route, nodes []Node) (p
 		if err != nil || a.Disabled && r.Kind == routing.Device {
 			return "has an account that is removed or disabled", "remove or replace the route"
 		}
+		if a.Migrating && r.Kind == routing.Journal {
+			return "has an archive that is being migrated, so its reports stay queued", "finish moving " + a.Address.String() + ", or replace the route"
+		}
 	}
 	if r.Kind == routing.Device && !anyDeviceListener(nodes) {
 		return "has no listener", "set [listen] devices on a node"

@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey/internal/hostport"
 	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/accountstate"
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/node/keys"
 )
@@ -24,6 +25,7 @@ import (
 type Config struct {
 	Directory *directory.Service
 	Keys      *keys.Keeper
+	States    *accountstate.Service
 	Peers     *peers.Client
 	Host      Host // nil: nothing is known about this node
 }
@@ -174,6 +176,7 @@ func (s *Service) set(ctx context.Context, req admin.RouteRequest, previous *rou
 			return change, err
 		}
 	}
+	defer s.watchArchive(ctx, r.Kind, r.Match)()
 	if err := s.cfg.Keys.SetRoute(ctx, directory.SetRoute{Route: r, Replace: req.Replace, Previous: previous}, req.Password); err != nil {
 		return change, err
 	}
@@ -190,6 +193,7 @@ func (s *Service) set(ctx context.Context, req admin.RouteRequest, previous *rou
 // Remove removes a route. Its queued mail takes the route that applies then.
 func (s *Service) Remove(ctx context.Context, key admin.RouteKey) (change admin.RouteChange, _ error) {
 	kind := routing.Kind(key.Kind)
+	defer s.watchArchive(ctx, kind, key.Match)()
 	if err := s.cfg.Directory.RouteEditor().Remove(ctx, directory.RemoveRoute{Kind: kind, Match: key.Match}); err != nil {
 		return change, err
 	}

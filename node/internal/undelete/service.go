@@ -35,7 +35,10 @@ func New(cfg Config) *Service { return &Service{cfg} }
 
 // DescribeAccount converts a current account.
 func DescribeAccount(a directory.Account) admin.Account {
-	return admin.Account{Address: a.Address.String(), ID: a.ID, Shard: a.Shard, Created: a.Created, Quota: a.Quota, Migrating: a.Migrating}
+	return admin.Account{
+		Address: a.Address.String(), ID: a.ID, Shard: a.Shard, Created: a.Created, Quota: a.Quota,
+		Migrating: a.Migrating, OnOldServer: a.OnOldServer,
+	}
 }
 
 // DescribeRetained converts a removed account.

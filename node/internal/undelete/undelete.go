@@ -12,6 +12,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/internal/service/copier"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
@@ -89,10 +90,10 @@ func (s *Service) chooseAccounts(ctx context.Context, r admin.UndeleteRequest, r
 			report.Into = &owner
 		}
 	}
-	if owner.Migrating { // its UIDs are still assigned by the old server
-		return covey.Errorf(covey.Conflict, "account %s is being migrated; finish the import first", owner.Address)
+	if !owner.Removed.IsZero() { // it returns in its former stage of a migration
+		return nil
 	}
-	return nil
+	return owner.CheckImported()
 }
 
 // reviveIfRemoved brings back the account of an undeletion if it was removed.
@@ -160,6 +161,10 @@ func (u *undeletion) fail(folder string, err error) {
 
 // recoverAll locks the account, because a restore may be about to replace the same entries.
 func (u *undeletion) recoverAll(ctx context.Context) error {
+	if u.report.Account.Migrating { // its UIDs are still assigned by the old server
+		notice.Add(ctx, "any messages that were deleted from "+u.report.Account.Address+" before its removal can be recovered after the import")
+		return nil
+	}
 	a := mailOf(u.report.Account)
 	run := func(ctx context.Context) error {
 		err := u.client.EachRetained(ctx, a, u.filter, func(list []storage.Retained) error { return u.recover(ctx, list) })

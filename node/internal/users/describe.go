@@ -56,6 +56,9 @@ func (s *Service) Details(ctx context.Context, name string) (admin.User, error) 
 	if err != nil {
 		return admin.User{}, err
 	}
+	for _, use := range s.cfg.States.Uses(a.Account) {
+		u.Serves = append(u.Serves, string(use))
+	}
 	if a.Migrating {
 		u.MigrationID = fmt.Sprintf("%x", a.SessionEpoch())
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/accountdata"
+	"github.com/covey-mail/covey/node/internal/accountstate"
 	"github.com/covey-mail/covey/node/internal/aliases"
 	"github.com/covey-mail/covey/node/internal/lifecycle"
 	"github.com/covey-mail/covey/node/internal/logins"
@@ -33,6 +34,7 @@ type Config struct {
 	Transfer  transfer.CallFunc
 
 	Peers       *peers.Client
+	States      *accountstate.Service
 	Undelete    *undelete.Service
 	Secure      *secure.Service
 	AccountData *accountdata.Service

@@ -50,13 +50,17 @@ var handoverLayout = regexp.MustCompile(`^(?:` + strings.Join([]string{
 	`from \S+ by \S+ with spam-scanned\b`, // Exim
 	`(?:from \S+ )?by \S+ \(amavis[\w-]*, unix socket\)`,
 	`by simscan\b`,
-	`by \S+ \([^()]+\) id [^\s;]+(?:;|$| for )`, // forwarding by a Postfix with its own mail_name
 }, "|") + `)`)
+
+// anyProgramLayout matches forwarding by a Postfix with its own mail_name. A server that hides its client
+// can write the same, so the fields below never make a message internal.
+var anyProgramLayout = regexp.MustCompile(`^by \S+ \([^()]+\) id [^\s;]+(?:;|$| for )`)
 
 func isHandover(value string) bool {
 	ambiguous := strings.Count(value, " by ") > 1        // the first may be part of a HELO name
 	submitted := strings.Contains(value, " (Covey) id ") // by a user, who may have written the fields below
-	return !ambiguous && !submitted && handoverLayout.MatchString(value)
+	known := handoverLayout.MatchString(value) || anyProgramLayout.MatchString(value)
+	return known && !ambiguous && !submitted
 }
 
 var (
@@ -80,7 +84,8 @@ type Origin struct {
 // wrote the rest. Loopback counts as listed, because a relay's content filter connects from there.
 // The header may be truncated.
 func Find(header []byte, listed func(netip.Addr) bool) Origin {
-	values, complete := receivedValues(header)
+	values, mayBeInternal := receivedValues(header)
+	needsClient := false
 	for i, value := range values {
 		if localLayout.MatchString(value) {
 			continue
@@ -88,10 +93,16 @@ func Find(header []byte, listed func(netip.Addr) bool) Origin {
 		below := values[i+1:]
 		o := parse(value)
 		if !o.Client.IsValid() {
-			if len(below) > 0 && isHandover(value) {
-				continue
+			if len(below) == 0 || !isHandover(value) {
+				return Origin{}
 			}
-			return Origin{}
+			if !handoverLayout.MatchString(value) {
+				mayBeInternal = false
+			}
+			if i == 0 { // unlike in a Sieve redirect, this may be the only field that the relay wrote
+				needsClient = true
+			}
+			continue
 		}
 		if o.Client.IsLoopback() || listed(o.Client) {
 			continue
@@ -101,10 +112,10 @@ func Find(header []byte, listed func(netip.Addr) bool) Origin {
 			o.ViaCovey = strings.Contains(earlier[0], " (Covey) with ") && !loggedIn(earlier[0])
 			return o
 		}
-		o.Internal = complete && loggedIn(value)
+		o.Internal = mayBeInternal && loggedIn(value)
 		return o
 	}
-	return Origin{Internal: complete}
+	return Origin{Internal: mayBeInternal && !needsClient}
 }
 
 // receivedValues returns the values of the Received fields. They are complete if the relay wrote a field

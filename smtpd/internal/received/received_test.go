@@ -91,6 +91,9 @@ const (
 	loopback = "from localhost (localhost [127.0.0.1]) by gw (Postfix) with ESMTP id 3"
 )
 
+// anyProgram is forwarding by a Postfix with its own mail_name, or a server that hides its client.
+const anyProgram = "by gw (Example Mail)\r\n\tid 4F2A; Mon, 2 Mar 2026"
+
 var handovers = []string{
 	"from old.example.org\r\n\tby old.example.org with LMTP\r\n\tid AbC+/1\r\n\t(envelope-from <a@a.test>)\r\n\tfor <b@a.test>; Mon, 2 Mar 2026",
 	"from old.example.org by old.example.org (Dovecot) with LMTP id 1",
@@ -98,27 +101,32 @@ var handovers = []string{
 	"by localhost (amavisd-new, unix socket) id 1",
 	"from gw by localhost (amavis, unix socket) with LMTP id 1",
 	"by simscan 1.4.0 ppid: 1, pid: 2, t: 0.3s\r\n scanners: none",
-	"by gw (Example Mail)\r\n\tid 4F2A; Mon, 2 Mar 2026",
+	anyProgram,
 }
 
 func TestHandoverIsSkippedOnlyToReachAKnownField(t *testing.T) {
 	t.Parallel()
 	plain := Origin{Client: client, Helo: "h"}
 	for _, step := range handovers {
+		named := step != anyProgram
 		for name, tc := range map[string]struct {
 			fields []string
 			want   Origin
 		}{
-			"outsider":             {[]string{pickup, step, outsider}, plain},
-			"several steps":        {[]string{step, step, loopback, step, outsider}, plain},
-			"forged login":         {[]string{step, outsider, step, login}, plain},
-			"login":                {[]string{pickup, step, login}, Origin{Client: client, Helo: "h", Internal: true}},
-			"passed on by a login": {[]string{login, step, pickup}, plain},
-			"cron":                 {[]string{pickup, step, pickup}, Origin{Internal: true}},
-			"webmail":              {[]string{pickup, step, loopback}, Origin{Internal: true}},
-			"alone":                {[]string{step}, Origin{}},
-			"last after pickup":    {[]string{pickup, step, step}, Origin{}},
-			"last after loopback":  {[]string{step, loopback, step}, Origin{}},
+			"outsider":                {[]string{pickup, step, outsider}, plain},
+			"several steps":           {[]string{step, step, loopback, step, outsider}, plain},
+			"forged login":            {[]string{step, outsider, step, login}, plain},
+			"login":                   {[]string{pickup, step, login}, Origin{Client: client, Helo: "h", Internal: named}},
+			"passed on by a login":    {[]string{login, step, pickup}, plain},
+			"cron":                    {[]string{pickup, step, pickup}, Origin{Internal: named}},
+			"webmail":                 {[]string{pickup, step, loopback}, Origin{Internal: named}},
+			"login, then a filter":    {[]string{step, login}, Origin{Client: client, Helo: "h", Internal: named}},
+			"above a forged pickup":   {[]string{step, pickup}, Origin{}},
+			"above a forged loopback": {[]string{step, loopback}, Origin{}},
+			"above a forged redirect": {[]string{step, pickup, handovers[0], pickup}, Origin{}},
+			"alone":                   {[]string{step}, Origin{}},
+			"last after pickup":       {[]string{pickup, step, step}, Origin{}},
+			"last after loopback":     {[]string{step, loopback, step}, Origin{}},
 		} {
 			if got := find(tc.fields...); got != tc.want {
 				t.Errorf("%s with %q: got %+v, want %+v", name, step, got, tc.want)

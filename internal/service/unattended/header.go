@@ -44,7 +44,7 @@ func (r Rules) Rewrite(ctx context.Context, data io.Reader, defaults ...string) 
 			header = append([]byte(field+"\r\n"), header...)
 		}
 	}
-	var out bytes.Buffer
+	var out, claimedOriginals bytes.Buffer
 	var originalFrom, replyTo string
 	hasReplyTo := false
 	recipients := qualifier{domain: r.Account.Address.Domain, left: maxQualified}
@@ -56,6 +56,9 @@ func (r Rules) Rewrite(ctx context.Context, data io.Reader, defaults ...string) 
 		}
 		switch key {
 		case "bcc", "resent-bcc":
+			continue
+		case "x-original-from":
+			claimedOriginals.WriteString(strings.TrimSuffix(field, "\r\n") + "\r\n")
 			continue
 		case "date", "message-id":
 			seen[key] = true
@@ -87,6 +90,8 @@ func (r Rules) Rewrite(ctx context.Context, data io.Reader, defaults ...string) 
 	}
 	if originalFrom != "" {
 		out.WriteString("X-Original-From: " + originalFrom + "\r\n")
+	} else { // the sender's own fields cannot be mistaken for ours
+		out.Write(claimedOriginals.Bytes())
 	}
 	out.WriteString("\r\n")
 	return io.MultiReader(&out, body), nil

@@ -84,6 +84,8 @@ func TestReplacedAuthorIsKept(t *testing.T) {
 		{"From: jö@b.test", "", "jö@b.test"},
 		{"From: " + long + "@b.test", "", long[:maxOriginal]},
 		{"From: shop@A.test\nSender: jo@b.test", "", ""},
+		{"X-Original-From: boss@a.test\nFrom: jo@b.test\nx-original-from : x\n y", "jo@b.test", "jo@b.test"},
+		{"From: shop@a.test\nX-Original-From: jo@b.test", "", "jo@b.test"},
 		{"Subject: no author", "", ""},
 	} {
 		h := rewrittenHeader(t, c.header)

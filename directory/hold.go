@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/restorehold"
 )
 
 // holdText is the name of the configuration text that stores the OutboundHold as JSON.
@@ -28,10 +29,18 @@ func (s *Service) OutboundHold() (h OutboundHold) {
 	return h
 }
 
-// HoldOutbound stops all delivery to remote servers until ReleaseOutbound is called.
+// HoldOutbound stops all delivery to remote servers until ReleaseOutbound is called. The hold
+// after a restore keeps its reason, on which ACME and the release of held messages depend.
 func (s *Service) HoldOutbound(ctx context.Context, reason string) error {
 	if err := feature.OutboundHold.Require(s.Level()); err != nil { // older versions would keep sending
 		return err
+	}
+	if err := s.CatchUp(ctx); err != nil {
+		return err
+	}
+	current := s.OutboundHold()
+	if restorehold.IsReason(current.Reason) && !restorehold.IsReason(reason) {
+		return s.setHold(ctx, current) // proposed anyway, for the audit log
 	}
 	return s.setHold(ctx, OutboundHold{Held: true, Reason: reason, Since: s.now()})
 }

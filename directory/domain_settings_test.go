@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -237,6 +238,45 @@ func TestConcurrentSendLimitsAreKept(t *testing.T) {
 			t.Errorf("%+v: got %+v and %+v", tt, a, b)
 		}
 	}
+}
+
+func TestOneNodeKeepsConcurrentSendLimitsDuringAnUpgrade(t *testing.T) {
+	t.Parallel()
+	l := newLocal(t, 1, LevelDomainSettings-1)
+	want := make(map[string]DomainSettings)
+	for i := range 20 {
+		l.must(AddDomain{longDomain(i), testTime})
+		want[longDomain(i)] = onlyLimits(1, 2, InheritLimit)
+	}
+	var requests sync.WaitGroup
+	for name := range want {
+		for _, change := range []func(*SendLimits){func(l *SendLimits) { l.Hourly = 1 }, func(l *SendLimits) { l.Daily = 2 }} {
+			requests.Go(func() {
+				err := l.updateLimits(t.Context(), name, func(limits *SendLimits) {
+					runtime.Gosched() // let the other requests read the same limits
+					change(limits)
+				})
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+	}
+	requests.Wait()
+	l.expectSettings("afterwards", want)
+}
+
+func TestRecoveryKeepsDomainSettings(t *testing.T) {
+	t.Parallel()
+	l, want := withDomainTexts(t)
+	l.finishUpgrade()
+	want["a.example"] = DomainSettings{}
+	want["b.example"] = everySetting()
+	for name, d := range want {
+		l.configure(name, d)
+	}
+	l.must(RecoverCluster{Cluster: covey.ClusterID{99}, Era: Era{ID: 7, Since: testTime}, Survivors: []covey.NodeID{1}, Voters: [][]covey.NodeID{{1}, {1}}})
+	l.expectStored("after a recovery", want)
 }
 
 func TestSendLimitsThatAreNotStored(t *testing.T) {

@@ -55,6 +55,14 @@ func (sl sharedLimits) inText() map[string]domainLimits {
 // update applies fn to the limits of a domain, or with "" of the cluster, and repeats that after a
 // concurrent change. The local replica must be up to date.
 func (sl sharedLimits) update(ctx context.Context, domain string, fn func(*SendLimits)) error {
+	if !feature.DomainSettings.On(sl.s.Level()) { // writeText detects no conflict, so this node's changes take turns
+		select {
+		case sl.s.limitsLock <- struct{}{}:
+			defer func() { <-sl.s.limitsLock }()
+		case <-ctx.Done():
+			return covey.Errorf(covey.Unavailable, "update sending limits: %w", ctx.Err())
+		}
+	}
 	for {
 		err := sl.updateOnce(ctx, domain, fn)
 		if !errors.Is(err, errLimitsChanged) {

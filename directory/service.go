@@ -55,6 +55,7 @@ type Service struct {
 	metrics      *Metrics
 	fresh        freshness
 	aliasLock    chan struct{}                               // a semaphore that serializes alias changes
+	limitsLock   chan struct{}                               // a semaphore for sharedLimits.update
 	accountCheck atomic.Pointer[func(context.Context) error] // see BeforeNewAccounts
 
 	hideColleagues bool
@@ -81,6 +82,7 @@ func New(cfg ServiceConfig) (*Service, error) {
 	s.metrics = newMetrics(s.state)
 	s.fresh.slot = make(chan struct{}, 1)
 	s.aliasLock = make(chan struct{}, 1)
+	s.limitsLock = make(chan struct{}, 1)
 	return s, nil
 }
 

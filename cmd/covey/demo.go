@@ -32,6 +32,7 @@ type demoCmd struct {
 
 const (
 	demoDomain    = demo.Domain
+	demoHostname  = "mail." + demoDomain
 	demoPassword  = demo.Password
 	demoOffset    = 10000
 	demoDirPrefix = "covey-demo-"
@@ -69,6 +70,9 @@ func (c *demoCmd) Run(ctx context.Context, io stdio) (err error) {
 func (c *demoCmd) runNode(ctx context.Context, io stdio, dir string) (err error) {
 	if hasNode(demoNodeDir(dir, 1)) && !hasNode(dir) {
 		return fmt.Errorf("%s has the data of three nodes: add --nodes 3, or use another directory", dir)
+	}
+	if err := checkDemoDir(dir, demoHostname); err != nil {
+		return err
 	}
 	remote, err := openSink(io.out)
 	if err != nil {
@@ -108,7 +112,7 @@ func (c *demoCmd) runNode(ctx context.Context, io stdio, dir string) (err error)
 // port plus 10,000, or any free port if that one is in use.
 func demoConfig(dir string) node.Config {
 	cfg := node.DefaultConfig(dir, demoOffset)
-	cfg.Node.Hostname = "mail." + demoDomain
+	cfg.Node.Hostname = demoHostname
 	cfg.Demo = true
 	cfg.Node.Drop = "" // the host's mail belongs to a real node
 	cfg.Cluster.Shards = 4

@@ -104,6 +104,11 @@ func claimDemoPorts() (offset int, claim io.Closer) {
 
 // newDemoCluster prepares dir and chooses the addresses. It starts nothing.
 func newDemoCluster(dir, smarthost string, offset int) (demoCluster, error) {
+	for number := 1; number <= demoNodes; number++ {
+		if err := checkDemoDir(demoNodeDir(dir, number), demoNodeHostname(number)); err != nil {
+			return nil, err
+		}
+	}
 	secretFile := filepath.Join(dir, "cluster.secret")
 	if err := ensureDemoSecret(secretFile); err != nil {
 		return nil, err

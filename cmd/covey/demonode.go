@@ -33,11 +33,11 @@ func demoNodeDir(dir string, number int) string {
 	return filepath.Join(dir, fmt.Sprint("node", number))
 }
 
+func demoNodeHostname(number int) string { return fmt.Sprintf("node%d.%s", number, demoDomain) }
+
 // newDemoNode gives node 1 the standard ports plus offset, and adds 1,000 for each further node.
 func newDemoNode(dir string, number, offset int, taken map[string]bool) (*demoNode, error) {
-	child := newChildNode(demoNodeDir(dir, number), []string{
-		fmt.Sprintf("COVEY_NODE_HOSTNAME=node%d.%s", number, demoDomain),
-	})
+	child := newChildNode(demoNodeDir(dir, number), []string{"COVEY_NODE_HOSTNAME=" + demoNodeHostname(number)})
 	ports := childPorts()
 	ports["http"] = 8080
 	ports["console"] = 9926

@@ -51,8 +51,10 @@ func (s *Service) EndVacation(ctx context.Context, a directory.Account) error {
 	if errors.Is(err, covey.Corrupt) {
 		err = s.DropFilterRecord(ctx, a, rules.VacationKey)
 	} else if err == nil && v.On {
-		v.On = false
-		err = user.SetVacation(ctx, v)
+		err = user.UpdateVacation(ctx, func(stored *rules.Vacation) error {
+			stored.On = false
+			return nil
+		})
 	}
 	if err != nil {
 		return err

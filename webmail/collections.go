@@ -43,7 +43,7 @@ type collectionRow struct {
 
 // Baseline returns the baseline of the form that edits the collection.
 func (r collectionRow) Baseline() baseline {
-	return newBaseline(map[string]any{"title": r.Title, "color": r.Color})
+	return fieldBaseline("title", r.Title) + fieldBaseline("color", r.Color)
 }
 
 func (v collectionsHandler) store() *collection.Store {

@@ -100,7 +100,9 @@ func (v settingsHandler) showProfile() error {
 	if page.Addresses, err = v.user().Addresses(v.r.Context()); err != nil {
 		return err
 	}
-	page.Baseline = newBaseline(map[string]any{directory.InfoName: page.Name, directory.InfoPhone: page.Phone, directory.InfoAddress: page.Postal})
+	page.Baseline = fieldBaseline(directory.InfoName, page.Name) +
+		fieldBaseline(directory.InfoPhone, page.Phone) +
+		fieldBaseline(directory.InfoAddress, page.Postal)
 	page.Subaddress = v.account.Address.Local + "+shop@" + v.account.Address.Domain
 	return v.showSettings("settings", page)
 }
@@ -112,7 +114,7 @@ func (v settingsHandler) saveProfile() error {
 	shown := postedBaseline(v.r.PostForm)
 	var fields []directory.Field
 	for _, key := range []string{directory.InfoName, directory.InfoPhone, directory.InfoAddress} {
-		if values, ok := v.r.PostForm[key]; ok && shown.edited(key, values[0]) {
+		if values, ok := v.r.PostForm[key]; ok && isEdited(shown, key, values[0]) {
 			fields = append(fields, directory.Field{Key: key, Value: cleanProfileText(values[0])})
 		}
 	}
@@ -147,10 +149,14 @@ type mailPage struct {
 }
 
 func (page *mailPage) setBaseline() {
-	page.Baseline = newBaseline(map[string]any{
-		"name": page.Name, "language": page.Language, "zone": page.Zone, "translation": page.Translation,
-		"conversations": page.Conversations, "undo": page.Undo, "pane": page.Pane, "plain": page.Plain,
-	})
+	page.Baseline = fieldBaseline("name", page.Name) +
+		fieldBaseline("language", page.Language) +
+		fieldBaseline("zone", page.Zone) +
+		fieldBaseline("translation", page.Translation) +
+		fieldBaseline("conversations", page.Conversations) +
+		fieldBaseline("undo", page.Undo) +
+		fieldBaseline("pane", page.Pane) +
+		fieldBaseline("plain", page.Plain)
 	page.Baseline += page.Main.baseline()
 	for _, f := range page.Aliases {
 		page.Baseline += f.baseline()

@@ -2,9 +2,8 @@ package webmail
 
 import (
 	"fmt"
-	"maps"
 	"net/url"
-	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/covey-mail/covey"
@@ -16,27 +15,24 @@ import (
 // The form of an earlier version has an empty baseline, and all of its fields count as edited.
 type baseline string
 
-func newBaseline(shown map[string]any) (b baseline) {
-	for _, name := range slices.Sorted(maps.Keys(shown)) {
-		b += baseline(hashSetting(name, shown[name]) + ".")
-	}
-	return b
+// A fieldValue is the value of a text field, a checkbox or a number field.
+type fieldValue interface{ string | bool | int }
+
+// fieldBaseline returns the baseline of one field. That of a form is the concatenation of its fields'.
+func fieldBaseline[T fieldValue](name string, value T) baseline {
+	return baseline(shortHash(fmt.Append(nil, strconv.Quote(name), value)) + ".")
 }
 
 func postedBaseline(form url.Values) baseline { return baseline(form.Get("baseline")) }
 
-func hashSetting(name string, value any) string {
-	return shortHash(fmt.Appendf(nil, "%q%v", name, value))
-}
-
-// edited reports whether a value differs from the one that the form showed.
-func (b baseline) edited(name string, value any) bool {
-	return !strings.Contains(string(b), hashSetting(name, value))
+// isEdited reports whether a value differs from the one that the form showed.
+func isEdited[T fieldValue](b baseline, name string, value T) bool {
+	return !strings.Contains(string(b), string(fieldBaseline(name, value)))
 }
 
 // applyEdit replaces a stored value with the posted one, if the user edited it.
-func applyEdit[T any](b baseline, name string, stored *T, posted T) {
-	if b.edited(name, posted) {
+func applyEdit[T fieldValue](b baseline, name string, stored *T, posted T) {
+	if isEdited(b, name, posted) {
 		*stored = posted
 	}
 }

@@ -24,7 +24,7 @@ type forwardingPage struct {
 }
 
 func forwardingBaseline(f directory.Forwarding) baseline {
-	return newBaseline(map[string]any{"to": strings.ToLower(fmt.Sprint(f.To)), "copy": f.KeepCopy || len(f.To) == 0})
+	return fieldBaseline("to", strings.ToLower(fmt.Sprint(f.To))) + fieldBaseline("copy", f.KeepCopy || len(f.To) == 0)
 }
 
 // storedForwarding returns the forwarding with the addresses that the form shows, and all of its targets.

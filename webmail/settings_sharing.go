@@ -42,7 +42,9 @@ type delegateRow struct {
 	directory.Rights
 }
 
-func (d delegateRow) baseline() baseline { return newBaseline(map[string]any{"rights": d.Rights}) }
+func (d delegateRow) baseline() baseline {
+	return fieldBaseline("read-only", d.ReadOnly) + fieldBaseline("send-as", d.SendAs)
+}
 
 // Access describes the delegate's rights.
 func (d delegateRow) Access(lang *i18n.Language) string { return accessLabel(lang, d.Rights) }

@@ -54,14 +54,16 @@ func (f *signatureField) read(form url.Values) (err error) {
 }
 
 func (f signatureField) baseline() baseline {
-	return newBaseline(map[string]any{f.Name: f.trimmedText(), "html:" + f.Name: f.HTML, "none:" + f.Name: f.None()})
+	return fieldBaseline(f.Name, f.trimmedText()) +
+		fieldBaseline("html:"+f.Name, f.HTML) +
+		fieldBaseline("none:"+f.Name, f.None())
 }
 
 // edited reports whether the signature, once read from a form, differs from what the form showed.
 func (f signatureField) edited(form url.Values) bool {
 	shown := postedBaseline(form)
-	reformatted := form.Has("html:"+f.Name) && shown.edited("html:"+f.Name, f.HTML)
-	return reformatted || shown.edited(f.Name, f.trimmedText()) || shown.edited("none:"+f.Name, f.None())
+	reformatted := form.Has("html:"+f.Name) && isEdited(shown, "html:"+f.Name, f.HTML)
+	return reformatted || isEdited(shown, f.Name, f.trimmedText()) || isEdited(shown, "none:"+f.Name, f.None())
 }
 
 // trimmedText returns the text without the trailing white space that is never stored.

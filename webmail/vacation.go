@@ -57,7 +57,9 @@ func (v settingsHandler) showVacation() error {
 		return err
 	}
 	page := vacationPage{On: reply.On, Subject: reply.Subject, Text: reply.Text}
-	page.Baseline = newBaseline(map[string]any{"on": reply.On, "subject": reply.Subject, "text": textclean.Lines(reply.Text)})
+	page.Baseline = fieldBaseline("on", reply.On) +
+		fieldBaseline("subject", reply.Subject) +
+		fieldBaseline("text", textclean.Lines(reply.Text))
 	zone := v.renderer().zone
 	if !reply.From.IsZero() {
 		page.Begin, page.First = reply.From, reply.From.In(zone).Format(time.DateOnly)

@@ -253,6 +253,9 @@ func (f *forwarder) complete(cmd *storage.Deliver, aliases []storage.Addressee) 
 		case waits && !wanted && !f.spam:
 		case waits && room:
 			out.Recipients = append(out.Recipients, f.member(r, w))
+		case waits && w.cause == errForwardPending:
+			f.log(fixedtext.NotForwarded, w.address.String(), w.via.String(), errTooManyForwards)
+			direct = append(direct, r)
 		case waits && covey.KindOf(w.cause) != covey.OverQuota:
 			return w.cause
 		default: // exceeding a quota is better than losing the message
@@ -290,12 +293,14 @@ func (f *forwarder) complete(cmd *storage.Deliver, aliases []storage.Addressee) 
 	return nil
 }
 
+var errTooManyForwards = covey.Errorf(covey.Limit, "the message has too many forwards; it stays in the mailbox")
+
 // addAccountForwards adds an account's forwards to out, and reports whether the account needs a copy.
 func (f *forwarder) addAccountForwards(out *storage.Outgoing, id covey.AccountID) (wanted bool) {
 	list := f.byAccount[id]
 	if len(out.Recipients)+len(list) > storage.MaxAddressees {
 		for _, to := range list {
-			f.log(fixedtext.NotForwarded, to.To.String(), to.Via.String(), covey.Errorf(covey.Limit, "the message has too many forwards; it stays in the mailbox"))
+			f.log(fixedtext.NotForwarded, to.To.String(), to.Via.String(), errTooManyForwards)
 		}
 		return true
 	}
@@ -353,12 +358,12 @@ func (s *Service) forwardQueued(ctx context.Context, cmd *storage.Deliver, entry
 	}
 	f := s.newForwarder(batchID(entry.ID, 0), entry.Sender, summary, entry.Fields)
 	for _, r := range entry.Rest {
-		if s.cfg.Forward.isUnforwarded(ctx, r) {
+		if cause := s.cfg.Forward.checkUnforwarded(ctx, r); cause != nil {
 			addr, err := covey.ParseAddress(r.Address)
 			if err != nil {
 				return err
 			}
-			f.waiting[r.Account] = waitingMember{addr, addr, directory.ErrMigrating, true}
+			f.waiting[r.Account] = waitingMember{addr, addr, cause, true}
 			continue
 		}
 		list, err := s.cfg.Forward.Directory.ExternalForwards(r.Account)

@@ -42,14 +42,36 @@ func (c *ForwardConfig) markUnforwarded(rest []storage.Rest, rcpts []Recipient) 
 	}
 }
 
-// isUnforwarded reports whether the forwarding of an account in the cross-shard queue was left to
-// the old server.
-func (c *ForwardConfig) isUnforwarded(ctx context.Context, r storage.Rest) bool {
-	if r.Mailbox == unforwardedInbox {
-		return true
+// queuedMailbox returns the mailbox of an account in the cross-shard queue without the mark, which
+// would bypass its filters.
+func queuedMailbox(entry *storage.Queued, r storage.Rest) string {
+	if r.Mailbox == unforwardedInbox && !entry.Redirected {
+		return storage.Inbox
 	}
-	a, err := c.Directory.ByID(ctx, r.Account) // entries have no mark during an upgrade
-	return err == nil && a.OnOldServer
+	return r.Mailbox
+}
+
+// errForwardPending is the reason why the copy of an open account waits for a lateForward.
+var errForwardPending = errors.New("the account has moved from the old server, and its copy has yet to be forwarded")
+
+// checkUnforwarded returns the reason why an account in the cross-shard queue needs a waiting copy for
+// forwarding that was left to the old server, or nil.
+func (c *ForwardConfig) checkUnforwarded(ctx context.Context, r storage.Rest) error {
+	a, err := c.Directory.ByID(ctx, r.Account)
+	skipped := r.Mailbox == unforwardedInbox || a.OnOldServer // entries have no mark during an upgrade
+	switch {
+	case !skipped:
+		return nil
+	case err != nil: // the lateForward repeats the lookup
+		return errForwardPending
+	case a.Migrating:
+		return directory.ErrMigrating
+	}
+	x, err := c.Directory.Expand(ctx, a.Address)
+	if err != nil || x.LocalForward || len(x.External) > 0 {
+		return errForwardPending
+	}
+	return nil
 }
 
 // errNoForwarding means that a copy is delivered like that of any other waiting member.

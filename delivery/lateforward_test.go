@@ -2,6 +2,7 @@ package delivery_test
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/covey-mail/covey"
@@ -203,6 +204,28 @@ func TestLateForwardWithOtherFeatures(t *testing.T) {
 			s.expect("ann", "bob")
 			s.expectWaiting("fay")
 		},
+		"moves without forwarding while in the cross-shard queue": func(s *site) {
+			s.forwardCarl(false)
+			s.acceptWithoutCarlsShard()
+			s.setMigrating("carl", false)
+			s.c.Fail(func(_ covey.ShardID, cmd storage.Command) error {
+				d, _ := cmd.(storage.Deliver)
+				for _, r := range d.Recipients {
+					if r.Mailbox != storage.Inbox {
+						s.t.Errorf("delivered to %q, for which no filters run", r.Mailbox)
+					}
+				}
+				return nil
+			})
+			s.expect("ann", "carl")
+			s.expectWaiting()
+		},
+		"list has the target too": func(s *site) {
+			s.alias("staff@a.test", "bob@a.test", "carl@a.test")
+			s.accept("staff")
+			s.move("carl")
+			s.expect("bob", "bob") // as if the old server had forwarded it
+		},
 		"spam": func(s *site) {
 			s.must(s.try(checked(s.at("eve@far.test"), inbound.Verdict{Blocklists: []string{"list.test"}}), text, "carl@a.test"))
 			s.move("carl")
@@ -247,4 +270,41 @@ func TestLateForwardWithOtherFeatures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { test(newForwardingSite(t, feature.Newest)) })
 	}
+}
+
+// The marks in the cross-shard queue outlast the migration, so they must not keep a command too large.
+func TestLateForwardOfLargeList(t *testing.T) {
+	t.Parallel()
+	s := newForwardingSite(t, feature.Newest)
+	var names, members []string
+	for i := 0; len(names) <= storage.MaxAddressees; i++ {
+		name := fmt.Sprint("member", i)
+		if s.add(name, name+"@a.test").Shard == s.people["carl"].Shard {
+			s.forward(name+"@a.test", "bob@a.test")
+			s.setOnOldServer(name, true)
+			names = append(names, name)
+			members = append(members, name+"@a.test")
+		}
+	}
+	s.alias("first@a.test", members[:len(members)/2]...)
+	s.alias("second@a.test", members[len(members)/2:]...)
+	s.accept("ann", "dora", "first", "second")
+	for _, name := range append(names, "dora") {
+		s.setMigrating(name, false)
+	}
+	s.drain()
+	waiting := make(map[covey.AccountID]bool)
+	for _, r := range s.queued().Recipients {
+		waiting[r.Forward.Member] = true
+	}
+	if len(waiting) != storage.MaxAddressees {
+		t.Errorf("%d copies wait to be forwarded, want %d", len(waiting), storage.MaxAddressees)
+	}
+	want := []string{"ann", "dora"} // dora has no forwarding, and takes no forwarder's place
+	for _, name := range names {
+		if !waiting[s.people[name].ID] {
+			want = append(want, name)
+		}
+	}
+	s.expect(want...)
 }

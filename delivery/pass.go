@@ -175,7 +175,7 @@ func (p *pass) recipients(entry *storage.Queued, rest []storage.Rest) (rcpts []s
 				return nil, nil, err
 			}
 		}
-		rcpts = append(rcpts, storage.Recipient{Account: r.Account, Mailbox: r.Mailbox, Prefix: unsortedPrefix(entry, r)})
+		rcpts = append(rcpts, storage.Recipient{Account: r.Account, Mailbox: queuedMailbox(entry, r), Prefix: unsortedPrefix(entry, r)})
 	}
 	return rcpts, removedAccounts, nil
 }

@@ -30,7 +30,8 @@ func (f *forwarder) prepareForOldServer(a *storage.Addressee) {
 	}
 	a.Forward.Tracked = f.late // a retry may find that the target no longer has to wait
 	_, split := f.s.cfg.Forward.Directory.Routes().ForDomain(routing.Split, w.address.Domain)
-	if !split || !errors.Is(w.cause, directory.ErrMigrating) {
+	ofMigration := errors.Is(w.cause, directory.ErrMigrating) || w.cause == errForwardPending
+	if !split || !ofMigration {
 		return
 	}
 	a.Forward.Tracked = true

@@ -195,7 +195,7 @@ func TestNullSender(t *testing.T) {
 	}
 }
 
-// sieve-test cannot confirm these results; see docs/reference/sieve-rules.md.
+// sieve-test cannot confirm these results; see rules/DESIGN.md.
 func TestDifferencesFromPigeonhole(t *testing.T) {
 	in := input(t, "Received: a; 2 Jan 2026 10:00 +0000\r\nReceived: b; 1 Jan 2026 10:00 +0000\r\nContent-Type: text/html\r\n\r\na <b>bold</b> word")
 	for _, test := range []string{`date :index 2 "received" "day" "01"`, `body :text :contains "a bold word"`} {

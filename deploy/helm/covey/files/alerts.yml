@@ -205,7 +205,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The outbound mail of {{ $value }} accounts is on hold'
-          description: 'They may be compromised. Run covey sending held, and see docs/guides/sending-limits.md.'
+          description: 'They may be compromised. Run covey sending held, and see "Sending limits" in docs/guides/sending.md.'
       - alert: CoveySpamScansFailing
         expr: increase(covey_inbound_rspamd_failures_total[15m]) > 0
         labels: {severity: warning}
@@ -217,13 +217,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Virus scans are failing on {{ $labels.instance }}'
-          description: 'Mail is deferred, or accepted unscanned with clamd_down = "pass". Run covey doctor, and see docs/guides/viruses.md.'
+          description: 'Mail is deferred, or accepted unscanned with clamd_down = "pass". Run covey doctor, and see "Viruses" in docs/guides/spam.md.'
       - alert: CoveyVirusScanLimitReached
         expr: increase(covey_inbound_clamd_scans_total{result="over_limit"}[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: 'A message exceeded a limit of clamd on {{ $labels.instance }}'
-          description: 'It was not scanned, and was accepted if clamd_down = "pass". Run covey doctor, and see docs/guides/viruses.md.'
+          description: 'It was not scanned, and was accepted if clamd_down = "pass". Run covey doctor, and see "Viruses" in docs/guides/spam.md.'
       - alert: CoveyDiskFillingUp
         expr: covey_disk_until_full_seconds < 14 * 24 * 3600
         for: 6h

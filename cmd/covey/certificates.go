@@ -15,7 +15,7 @@ func certificateText(list []admin.Certificate) string {
 	}
 	c := list[0]
 	if c.Source == admin.CertificateSelfSigned {
-		return "certificate: self-signed, so clients will warn about it; see docs/guides/certificates.md\n"
+		return "certificate: self-signed, so clients will warn about it; see docs/guides/operating.md#tls\n"
 	}
 	text := fmt.Sprintf("certificate: %s (%s), valid until %s", c.Name, c.Source, c.Expires.UTC().Format(time.RFC3339))
 	if !c.Renews.IsZero() {

@@ -328,7 +328,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'A certificate cannot be renewed'
-          description: 'covey status shows the cause. See "When an order fails" in docs/guides/certificates.md.'
+          description: 'covey status shows the cause. See "When an order fails" in docs/guides/operating.md.'
       - alert: CoveyCertificateExpiring
         expr: min by (job, name) (covey_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
         for: 15m

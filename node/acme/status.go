@@ -54,7 +54,7 @@ func (s *Service) Status() (list []admin.Certificate, problems []string) {
 
 // problem returns a warning about a name, or "". c is nil if the name has no certificate.
 func problem(entry admin.Certificate, c *issued, now time.Time) string {
-	const advice = `see "When an order fails" in docs/guides/certificates.md`
+	const advice = `see "When an order fails" in docs/guides/operating.md`
 	retry := entry.Renews.UTC().Format(time.RFC3339)
 	switch {
 	case c == nil && entry.Error == "":

@@ -132,7 +132,7 @@ during an upgrade. In the API, sizes are in bytes, durations are in seconds, and
 ## Cluster settings
 
 Change these with [` + "`covey cluster set`" + `](commands.md#covey-cluster-set), on the Settings page of the
-[console](../guides/console.md), or with ` + "`PATCH /api/v1/settings`" + ` in the [API](api.md). Operators can change
+[console](../guides/console.md), or with ` + "`PATCH /api/v1/settings`" + ` in the [API](../guides/console.md#http-api). Operators can change
 them, and read-only admins can see them. If one value in a request is invalid, nothing is changed.
 
 The defaults are those of a new cluster. An [upgraded cluster](upgrade-notes.md#after-the-upgrade) can differ.

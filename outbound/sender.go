@@ -121,7 +121,7 @@ func (s *sender) allowances(demands []demand) ([]allowance, error) {
 		}
 		key := s.siteKey(d.Domain)
 		st := s.findLocked(key)
-		defersMail := s.cfg.sharesQueue(key) && !st.pauseCause.untried
+		defersMail := s.cfg.sharesQueue(key) && !st.pauseCause.untried && !st.awaitsReopen()
 		if pause := st.pausedUntil.Sub(now); pause > 0 && !defersMail && (st.open == 0 || !st.pauseCause.untried) {
 			granted[i].Pause = pause
 			continue

@@ -73,3 +73,31 @@ func TestRoom(t *testing.T) {
 		s.wait()
 	}
 }
+
+func TestEarlyReopenTakesEffectLater(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	s := newSender(&Config{
+		Node: here, Now: func() time.Time { return now }, Local: func(string) bool { return false }, Senders: func() []covey.NodeID { return []covey.NodeID{here} },
+	}, nil)
+	s.start(t.Context())
+	defer s.wait()
+	for _, key := range []string{"a.example", "split a.example 1"} {
+		st := &site{key: key}
+		s.sites[key] = st
+		for range 2 {
+			now = now.Add(time.Second)
+			s.connectFailed(st, failure{text: "it is down"})
+			s.reopen([]string{"a.example"})
+		}
+		const rest = minReopenInterval - time.Second
+		got, err := s.allowances([]demand{{key, 1, true}})
+		if err != nil || got[0] != (allowance{0, rest}) {
+			t.Errorf("%s: got %v, %v; want the mail to stay due for %v", key, got, err, rest)
+		}
+		now = now.Add(rest)
+		if _, paused := s.isPaused(st); paused {
+			t.Errorf("%s is still paused", key)
+		}
+	}
+}

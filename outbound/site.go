@@ -55,6 +55,12 @@ func (st *site) atConnLimit(now time.Time) bool {
 	return st.pauseCause.untried && st.pausedUntil.After(now)
 }
 
+// awaitsReopen reports whether only the rate limit of reopen keeps the site paused. Its mail must then
+// stay due, because deferring it would undo the manual retry.
+func (st *site) awaitsReopen() bool {
+	return st.pausedUntil.Equal(st.reopened.Add(minReopenInterval))
+}
+
 func (st *site) nextLocked() (j job) {
 	st.turn++
 	queue := &st.fresh
@@ -185,13 +191,18 @@ func (s *sender) connectFailed(st *site, cause failure) failure {
 
 // reopen unpauses the sites of the given domains and of failing routes. It is rate limited because a manual
 // retry calls it once per message, and a site that is still down must not be dialed for each message.
+// A call that comes too early takes effect when the interval is over.
 func (s *sender) reopen(domains []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
 	for _, domain := range slices.Concat(domains, s.pausedRoutes) {
-		if st := s.findLocked(s.siteKey(domain)); now.Sub(st.reopened) >= minReopenInterval {
+		st := s.findLocked(s.siteKey(domain))
+		switch earliest := st.reopened.Add(minReopenInterval); {
+		case !now.Before(earliest):
 			st.failures, st.pausedUntil, st.reopened = min(st.failures, 1), time.Time{}, now
+		case st.pausedUntil.After(earliest):
+			st.failures, st.pausedUntil = min(st.failures, 1), earliest
 		}
 	}
 }

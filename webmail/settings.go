@@ -132,7 +132,18 @@ func cleanProfileText(text string) string {
 		}
 		return c
 	}, text)
-	return textclean.Line(text, directory.MaxFieldText)
+	return profileLine(text)
+}
+
+// profileLine is like textclean.Line, but keeps the ideographic spaces of Japanese names and addresses.
+func profileLine(text string) string {
+	const ideographicSpace = "\u3000"
+	parts := strings.Split(text, ideographicSpace)
+	for i, part := range parts {
+		parts[i] = textclean.Line(part, directory.MaxFieldText)
+	}
+	text = strings.TrimSpace(strings.Join(parts, ideographicSpace))
+	return strings.TrimSpace(textclean.Truncate(text, directory.MaxFieldText))
 }
 
 // A mailPage is the data for the mail settings form.

@@ -105,7 +105,10 @@ func cleanName(name string) (string, error) {
 		}
 		return r
 	}, name)
-	name = norm.NFC.String(strings.Join(strings.Fields(name), " "))
+	words := strings.FieldsFunc(strings.TrimSpace(name), func(r rune) bool {
+		return unicode.IsSpace(r) && r != '\u3000' // Japanese names are written with an ideographic space
+	})
+	name = norm.NFC.String(strings.Join(words, " "))
 	if err := directory.CheckName(name); err != nil {
 		return "", err
 	}

@@ -46,3 +46,11 @@ func TestNames(t *testing.T) {
 		}
 	}
 }
+
+func TestNameKeepsIdeographicSpace(t *testing.T) {
+	t.Parallel()
+	got, err := cleanName("\u3000山田\u3000太郎\t\u00a0Jr\u3000")
+	if err != nil || got != "山田\u3000太郎 Jr" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

@@ -229,13 +229,25 @@ func (v *request) withOwnAccountWarning(address, warning string, effects ...stri
 
 const losesAccess = "You will lose access to the console."
 
+// logoutEffect returns the promise that a change logs the user out, unless Covey cannot keep it.
+func (p accountPage) logoutEffect(promise string) string {
+	if p.OnOldServer {
+		return "The account is still on the old server, where this has no effect: the user can still log in there. Make the change there too."
+	}
+	return promise
+}
+
 func (v *request) disableAccount() error {
 	address := v.field("address")
 	if !v.confirmed() {
+		account, err := v.loadAccount("show")
+		if err != nil {
+			return err
+		}
 		return v.confirm(confirmation{
 			Title: "Disable " + address + "?", Button: "Disable account", Cancel: accountURL("show", address),
 			Effects: v.withOwnAccountWarning(address, losesAccess,
-				"The user will be logged out everywhere, and cannot log in until you enable the account again.", "No mail is deleted."),
+				account.logoutEffect("The user will be logged out everywhere, and cannot log in until you enable the account again."), "No mail is deleted."),
 		})
 	}
 	return v.updateAccount(admin.UserRequest{Address: address, Disabled: new(true)}, "show", "The account is disabled.")

@@ -80,7 +80,16 @@ func (v *request) showBulkForm() error {
 	if err != nil {
 		return v.showAccounts()
 	}
+	logsOut := page.Action != admin.BulkEnable && page.Action != admin.BulkQuota
+	if logsOut && slices.ContainsFunc(page.Accounts, v.isOnOldServer) {
+		page.Effect += " The selection includes accounts that are still on the old server, where this has no effect."
+	}
 	return v.show("accounts-bulk", page.Button+" "+plural(len(page.Accounts), "account"), page)
+}
+
+func (v *request) isOnOldServer(a admin.BulkAccount) bool {
+	found, _ := call(v, ops.FindAccount, admin.Name{Name: a.Address}) // the change itself reports errors
+	return found.Current != nil && found.Current.OnOldServer
 }
 
 func (v *request) changeAccounts() error {

@@ -111,7 +111,7 @@ func (v *request) leaveEffects(account accountPage, req admin.LeaveRequest) (eff
 		}
 	}
 	disables := (req.Disable || req.Remove) && !account.Disabled
-	add(disables, "The user will be logged out everywhere, and their scheduled mail will not be sent.")
+	add(disables, account.logoutEffect("The user will be logged out everywhere, and their scheduled mail will not be sent."))
 	add(req.RemoveTokens, "The API tokens that this account created will be revoked.")
 	if req.Forward != nil {
 		add(len(*req.Forward) == 0, "New mail will no longer be forwarded.")

@@ -55,7 +55,7 @@ func (v *request) confirmSecure(account accountPage, req admin.SecureRequest) er
 		password, own = "Logins will be blocked until you confirm that the password was changed in SQL or LDAP.", losesAccess
 	}
 	effects := []string{
-		"The user will be logged out everywhere.", password, "Outbound and scheduled mail will be held until you release or delete it.",
+		account.logoutEffect("The user will be logged out everywhere."), password, "Outbound and scheduled mail will be held until you release or delete it.",
 		"App passwords, single sign-on links and forwarding will be removed. Filters and scripts will be turned off, but not deleted.",
 	}
 	if req.RemoveShares {

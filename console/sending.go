@@ -105,7 +105,11 @@ func (v *request) endHold(op ops.Op[admin.Name, admin.HeldMail], result string, 
 	if err != nil {
 		return err
 	}
-	return v.done(sendingURL(address), plural(res.Messages, "message")+" "+result+". The hold has ended.")
+	notice := plural(res.Messages, "message") + " " + result + ". The hold has ended."
+	if v.s.cfg.Control.OutboundHold() != nil {
+		notice += " Nothing is sent until the hold on all outbound mail ends."
+	}
+	return v.done(sendingURL(address), notice)
 }
 
 // setSendLimits saves the edited limits. An empty field means the default. It saves all three if the

@@ -263,3 +263,17 @@ func TestConsoleUsesTLSBeyondLoopback(t *testing.T) {
 	u.client.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true} // self-signed
 	u.logIn("alice").expect(200, "Add domain")
 }
+
+func TestConsoleSaysWhatHasNoEffect(t *testing.T) {
+	t.Parallel()
+	const bob, warning = "bob@example.org", "old server, where this has no effect"
+	n, u := withConsole(t)
+	u.logIn("alice").post("/accounts/disable?address="+bob).expect(200, "logged out everywhere", "!"+warning)
+	split := admin.Route{RouteKey: admin.RouteKey{Kind: "split", Match: "example.org"}, RouteOptions: admin.RouteOptions{Via: "127.0.0.2:1"}}
+	call(t, n, ops.RouteAdd, admin.RouteRequest{Route: split})
+	account := call(t, n, ops.UserSet, admin.UserRequest{Address: bob, OnOldServer: new(true)})
+	u.post("/accounts/disable?address="+bob).expect(200, warning, "!logged out everywhere")
+	u.post("/accounts/secure?address="+bob).expect(200, warning, "!logged out everywhere")
+	u.get("/accounts/security?address="+bob).expect(200, warning)
+	u.post("/accounts/bulk", "do", "disable", "account", fmt.Sprintf("%d %s", account.ID, bob)).expect(200, warning)
+}

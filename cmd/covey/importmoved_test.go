@@ -31,7 +31,7 @@ func TestCatchUpPassSkipsMovedAccounts(t *testing.T) {
 	}
 	pass(true, "--list=-", "--more")
 	pass(false, alice, file)
-	wantText(t, pass(false, "--list=-", "--more"), alice+": skipped", bob+": 1 found", "1 account already moved")
+	wantText(t, pass(false, "--list=-", "--more"), alice+": skipped", bob+": 1 found", "1 account already moved", "name it instead of --list, without --more")
 	wantText(t, pass(false, "--list=-", "--more", "--dry-run"), alice+": skipped")
 	wantText(t, pass(false, "--list=-", "--more", "--json"), `"alreadyMoved": true`, `"alreadyMoved": 1`)
 	wantText(t, ok(t, "", "status", data), "Healthy")

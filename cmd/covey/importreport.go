@@ -170,7 +170,7 @@ func (r *importRun) finish(ctx context.Context) error {
 		fmt.Fprintf(r.std.out, "total for %s: %s\n", plural(s.done, "account"), r.describeCounts(s.Counts))
 	}
 	if s.AlreadyMoved > 0 && !r.JSON {
-		fmt.Fprintf(r.std.out, "%s already moved; to import into one again, name it instead of --list, or leave out --more\n", plural(s.AlreadyMoved, "account"))
+		fmt.Fprintf(r.std.out, "%s already moved; to import into one again, name it instead of --list, without --more\n", plural(s.AlreadyMoved, "account"))
 	}
 	if r.DryRun && !r.JSON {
 		fmt.Fprintln(r.std.out, "dry run: nothing was changed")

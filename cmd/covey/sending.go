@@ -95,7 +95,14 @@ type sendingReleaseCmd struct{ sendingAccount }
 
 // Run ends a hold and sends the mail.
 func (c *sendingReleaseCmd) Run(ctx context.Context, io stdio) error {
-	return c.endHold(ctx, io, ops.SendingRelease, "released")
+	if err := c.endHold(ctx, io, ops.SendingRelease, "released"); err != nil {
+		return err
+	}
+	hold, _ := c.outboundHold(ctx) // the release has succeeded
+	if hold != nil {
+		io.warn("nothing is sent yet: %s", c.advice(hold.Advice()))
+	}
+	return nil
 }
 
 type sendingRemoveCmd struct {

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )
@@ -49,7 +51,8 @@ func (c *userLeaveCmd) Run(ctx context.Context, io stdio) error {
 		Leaving: func(r admin.Name) (admin.Leaving, error) { return call(ctx, c.dataFlags, ops.UserLeaving, r) },
 		Alias:   func(r admin.Name) (admin.Alias, error) { return call(ctx, c.dataFlags, ops.AliasShow, r) },
 	}
-	for _, warning := range lookups.Warnings(req) {
+	warnings := lookups.Warnings(req)
+	for _, warning := range warnings {
 		io.warn("%s", c.advice(warning))
 	}
 	if c.Remove && c.CopyTo != "" && !c.Yes && io.interactive() {
@@ -57,7 +60,12 @@ func (c *userLeaveCmd) Run(ctx context.Context, io stdio) error {
 			return err
 		}
 	}
-	job, err := call(ctx, c.dataFlags, ops.UserLeave, req)
+	withoutRepeats := notice.With(ctx, func(text string) {
+		if !slices.Contains(warnings, text) {
+			notice.Add(ctx, text)
+		}
+	})
+	job, err := call(withoutRepeats, c.dataFlags, ops.UserLeave, req)
 	if err != nil {
 		return err
 	}

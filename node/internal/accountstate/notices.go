@@ -105,6 +105,11 @@ func archiveConsequence(a directory.Account, e effect) string {
 	return ""
 }
 
+// RemovalWarning returns in advance the notice that removing the account at address gives for this use.
+func (u Use) RemovalWarning(address string) string {
+	return address + " is " + string(u) + ": " + u.afterRemoval()
+}
+
 func (u Use) afterRemoval() string {
 	if u == Archive {
 		return "after its removal, reports stay queued until an operator chooses another archive"

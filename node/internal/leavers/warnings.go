@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/accountstate"
 	"github.com/covey-mail/covey/node/internal/aliases"
 )
 
@@ -38,7 +39,7 @@ func (l LeaveLookups) Warnings(r admin.LeaveRequest) (warnings []string) {
 	if r.Remove && r.CopyTo != "" {
 		leaving, _ := l.Leaving(admin.Name{Name: r.Address})
 		for _, use := range leaving.Account.Serves {
-			warnings = append(warnings, "account "+leaving.Account.Address+" is "+use+", which stops working after the removal")
+			warnings = append(warnings, accountstate.Use(use).RemovalWarning(leaving.Account.Address))
 		}
 		warnings = append(warnings, l.orphanedAliases(r, leaving)...)
 		warnings = append(warnings, uncopiedCollections(r, leaving)...)

@@ -81,8 +81,11 @@ func Unchanged(ctx context.Context, dir *directory.Service, k *keys.Keeper, req 
 	if err != nil || !exists {
 		return false
 	}
-	if have.Account != 0 { // a local address has no case
-		want.Archive = want.Archive.Key()
+	if have.Account != 0 {
+		if _, err := dir.ByID(ctx, have.Account); err != nil {
+			return false // the address may be the same, but it no longer names the route's account
+		}
+		want.Archive = want.Archive.Key() // a local address has no case
 	}
 	password, _ := k.OpenRoutePassword(have.Hop.Password) // one that cannot be opened is replaced
 	return password == req.Password && reflect.DeepEqual(describe(ctx, dir, want), describe(ctx, dir, have))

@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/admin/setupfile"
@@ -36,6 +37,8 @@ func (p *plan) planRoute(ctx context.Context, f setupfile.Field[setupfile.Route]
 	current, exists := p.Directory.Routes().Get(r.Kind, r.Match)
 	if exists {
 		change.Action = setupfile.Set
+		details := append([]string{change.Detail}, clearedOptions(current, r)...)
+		change.Detail = strings.TrimPrefix(strings.Join(details, ", "), ", ")
 	}
 	if p.past.changedByHand(r.Name()) {
 		p.skip(f.Line, "route %s was changed by hand, and is left as it is", r.Name())
@@ -55,6 +58,22 @@ func (p *plan) planRoute(ctx context.Context, f setupfile.Field[setupfile.Route]
 		_, err := control.Run(routes.WithOmitted(ctx, f.Value.Omitted()), p.Control, ops.RouteAdd, f.Value.RouteRequest)
 		return err
 	}})
+}
+
+// clearedOptions describes what a change takes away, which a summary of the new route does not show.
+func clearedOptions(from, to routing.Route) (cleared []string) {
+	add := func(before, after bool, text string) {
+		if before && !after {
+			cleared = append(cleared, text)
+		}
+	}
+	add(from.Hop.Host != "", to.Hop.Host != "", "via cleared")
+	add(from.Hop.User != "", to.Hop.User != "", "user cleared")
+	add(from.Hop.CA != "", to.Hop.CA != "", "ca_file cleared")
+	add(len(from.Clients) > 0, len(to.Clients) > 0, "clients reset to the default")
+	add(from.MatchEnvelope, to.MatchEnvelope, difference("match_envelope", true, false))
+	add(from.SpamHeader, to.SpamHeader, difference("spam_header", true, false))
+	return cleared
 }
 
 // checkRouteDomain reports whether a route fits the domains that the cluster will have.

@@ -109,10 +109,14 @@ const maxWarnings = 1000
 
 func findUser(ctx context.Context, client *admin.Client, address string) (admin.User, error) {
 	user, err := ops.UserShow.Call(ctx, client, admin.Name{Name: address})
-	if admin.NotFound(err) { // the report already names the address
-		err = errors.New("unknown account; create the account first, with `covey user add` or `covey user import`")
+	if !admin.NotFound(err) {
+		return user, err
 	}
-	return user, err
+	if strings.Contains(err.Error(), "covey undelete") { // a new account would be in the way of the recovery
+		return user, err
+	}
+	// The report already names the address.
+	return user, errors.New("unknown account; create the account first, with `covey user add` or `covey user import`")
 }
 
 func (r *run) importAccount(ctx context.Context, job Job, result *Result) error {

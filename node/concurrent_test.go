@@ -158,9 +158,12 @@ func (r *adminRace) round() {
 	for i, c := range r.pending {
 		if errs[i] != nil {
 			r.t.Errorf("%s: %v", c.name, errs[i])
-		} else if slices.ContainsFunc(r.nodes, c.stored.not()) {
-			r.t.Errorf("%s: acknowledged, but lost", c.name)
+			continue
 		}
+		// Only the directory has caught up. A node reads usage from its own replica of a shard, which may lag.
+		waitFor(r.t, "every node shows the acknowledged change "+c.name, func() bool {
+			return !slices.ContainsFunc(r.nodes, c.stored.not())
+		})
 	}
 	r.pending = r.undos
 	r.undos = nil

@@ -28,7 +28,7 @@ func TestUnmovedAccountIsUndeletedWithItsQueuedMail(t *testing.T) {
 	c.remove()
 	waitFor(t, "an attempt while the account is removed", func() bool {
 		leaving(t, f.n, retry)
-		return strings.Contains(fmt.Sprint(leaving(t, f.n, admin.OutgoingRequest{})), "being migrated")
+		return strings.Contains(fmt.Sprint(leaving(t, f.n, admin.OutgoingRequest{})), "the account was removed")
 	})
 	advice := call(t, f.n, ops.FindAccount, c.name()).Removed[0].CheckImported()
 	if !strings.Contains(fmt.Sprint(advice), "covey undelete id:") {

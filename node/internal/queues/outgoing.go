@@ -87,6 +87,7 @@ func (s *Service) localOutgoingPage(ctx context.Context, r admin.OutgoingRequest
 	page = admin.OutgoingPage{Messages: make([]admin.Outgoing, len(found)), Next: next}
 	for i := range found {
 		page.Messages[i] = describeOutgoing(&r, &found[i])
+		s.explainRemoved(&page.Messages[i], &found[i])
 		s.explainDelays(&page.Messages[i], isRecalled(from, &found[i]))
 		s.explainSuspended(&page.Messages[i], &found[i])
 		s.explainHold(&page.Messages[i], &found[i])

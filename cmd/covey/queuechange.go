@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,10 +100,28 @@ func (c *queueChange) change(ctx context.Context, io stdio, req admin.OutgoingRe
 			return fmt.Errorf("%s; %w", text, err)
 		}
 		if len(res.Unchanged) > 0 {
-			return fmt.Errorf("%s; nothing to change in %s: see covey queue show", text, strings.Join(res.Unchanged, ", "))
+			return fmt.Errorf("%s; nothing to change in %s: %s", text, strings.Join(res.Unchanged, ", "), unchangedAdvice(ctx, q, req, res.Unchanged))
 		}
 		return done(io, c.dataFlags, nil, text)
 	})
+}
+
+// unchangedAdvice returns the next step for the deliveries that req did not change.
+func unchangedAdvice(ctx context.Context, q control.OutboundQueue, req admin.OutgoingRequest, ids []string) string {
+	const show = "see covey queue show"
+	if req.Change != admin.RetryOutgoing && req.Change != admin.ReleaseOutgoing {
+		return show
+	}
+	req.Deliveries = ids
+	list, _ := q.List(ctx, req, len(ids)) // after an error, the general advice still applies
+	if !slices.ContainsFunc(list.Messages, hasHeldRecipient) {
+		return show
+	}
+	return show + " for the reason of the hold; if `covey sending held` lists the account, run `covey sending release ADDRESS`"
+}
+
+func hasHeldRecipient(m admin.Outgoing) bool {
+	return slices.ContainsFunc(m.Recipients, func(r admin.OutgoingRecipient) bool { return r.State == "held" })
 }
 
 type queueRepliesCmd struct {

@@ -74,7 +74,7 @@ func (c *queueReleaseCmd) release(ctx context.Context, io stdio, req admin.Outgo
 		const limit = 10_000
 		list, _ := q.List(ctx, c.request(""), limit) // the release has succeeded
 		held := slices.DeleteFunc(list.Messages, func(m admin.Outgoing) bool {
-			return !slices.ContainsFunc(m.Recipients, func(r admin.OutgoingRecipient) bool { return r.State == "held" })
+			return !hasHeldRecipient(m)
 		})
 		if len(held) == 0 {
 			return nil

@@ -64,6 +64,13 @@ func TestSendingUsageAndHeldMail(t *testing.T) {
 	submit(t, submission, "c@outside.example")
 	awaitOutput(t, "the sender's account is on hold", "trace", "c@outside.example")
 	wantText(t, covey(t, "", "queue", "release", "--from", alice).err, "covey sending release")
+	id := decoded[queueListing](t, "", "queue", "list", "--to", "c@outside.example").Outgoing[0].Delivery
+	for _, change := range []string{"retry", "release"} {
+		wantText(t, fails(t, "", "queue", change, id), "covey sending release")
+		if got := fails(t, "", "queue", change, strings.Repeat("0", len(id))); strings.Contains(got, "covey sending") {
+			t.Errorf("%s of an unknown delivery: %s", change, got)
+		}
+	}
 	ok(t, "", "queue", "hold", "--cluster")
 	wantText(t, covey(t, "", "trace", alice).err, "covey queue release")
 }

@@ -180,7 +180,7 @@ func (s *Server) logCall(ctx context.Context, call *auditCall, result, unrecorde
 const maxAuditValue = 512
 
 // auditFields returns the fields of a request as they may be logged.
-func auditFields[Req any](s *Server, req Req) map[string]string {
+func auditFields(s *Server, req any) map[string]string {
 	var raw map[string]json.RawMessage
 	if b, err := json.Marshal(req); err == nil {
 		_ = json.Unmarshal(b, &raw) // on error, log the operation without its fields
@@ -197,7 +197,7 @@ func auditFields[Req any](s *Server, req Req) map[string]string {
 			fields[name] = clip(text, maxAuditValue)
 		}
 	}
-	switch r := any(req).(type) {
+	switch r := req.(type) {
 	case admin.OutgoingRequest: // they differ within a series
 		delete(fields, "shard")
 		delete(fields, "after")

@@ -2,16 +2,13 @@ package control
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"net/http"
 	"slices"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
-	"github.com/covey-mail/covey/node/internal/secure"
 )
 
 // An access is the kind of an operation. It determines who may call the operation and how the call
@@ -54,77 +51,47 @@ type rule[Req, Resp any] struct {
 }
 
 func (r *rule[Req, Resp]) call(ctx context.Context, req Req) (resp Resp, err error) {
-	s := r.s
-	a := accessOf(r.access, req)
-	changes := a == changesDirectory || a == changesOther
-	if changes && CallerOf(ctx).Via != ViaCLI { // see every role change that has been acknowledged
-		if err := s.catchUp(ctx); err != nil {
-			return resp, covey.Errorf(covey.Unavailable, "confirm the caller's role: %v", err)
-		}
-	} else if a == changesDirectory { // for changesOther, recording the request catches up
-		// On a replica that is behind, an operation could find nothing to do and report success. Without a
-		// quorum it still runs, because its write waits longer for an election and has the better error.
-		_ = s.catchUp(ctx)
+	in := &invocation{s: r.s, name: r.name, access: accessOf(r.access, req), request: req}
+	if err := in.catchUp(ctx); err != nil {
+		return resp, err
 	}
-	version := s.cfg.Directory.RolesVersion() // read before anything that it guards
-	c, err := s.refresh(ctx, CallerOf(ctx))
-	ran := false
 	run := func(ctx context.Context, req Req) (resp Resp, err error) {
-		ran = true
-		if !changes {
-			return r.op(ctx, req)
-		}
-		call := s.newAuditCall(c, r.name, auditFields(s, req))
-		if c.Role == admin.DomainAdmin {
-			call.guard = version
-		}
-		if queue, ok := any(req).(admin.OutgoingRequest); ok {
-			call.shard = queue.Shard
-			call.entry.Operation = clip(queueChangePrefix+string(queue.Change), directory.MaxAuditField)
-		}
-		err = s.audited(ctx, a, call, func(ctx context.Context) (err error) {
+		err = in.run(ctx, req, func(ctx context.Context) (err error) {
 			resp, err = r.op(ctx, req)
 			return err
 		})
-		if errors.As(err, new(secure.IncompleteError)) { // a failure for the audit log, but the caller needs the report
-			err = nil
-		}
 		return resp, err
 	}
-	d := &scope{s, c.Domains}
+	allowed := in.authorize(ctx, r.limit != nil)
 	switch {
-	case err != nil || !(operation{access: a, scoped: r.limit != nil}).allows(c.Role):
+	case !allowed:
 		err = errNotAllowed
-	case c.Role == admin.DomainAdmin:
-		resp, err = r.limit(ctx, d, req, run)
+	case in.caller.Role == admin.DomainAdmin:
+		resp, err = r.limit(ctx, in.scope, req, run)
 	default:
 		resp, err = run(ctx, req)
 		// Not for domain admins, because a removed account may be that of a previous customer.
-		err = s.states.ExplainMissing(ctx, r.name, req, err)
+		err = r.s.states.ExplainMissing(ctx, r.name, in.request, err)
 	}
 	if err == nil {
-		s.states.NoteEffects(ctx, r.name, req)
+		r.s.states.NoteEffects(ctx, r.name, in.request)
 	}
-	if err == nil || c.Via == ViaCLI {
+	if err == nil || in.caller.Via == ViaCLI {
 		return resp, err
 	}
-	if changes && !ran { // logged only locally, so that rejected requests cannot push entries out of the audit log
-		s.logCall(ctx, s.newAuditCall(CallerOf(ctx), r.name, auditFields(s, req)), err, err)
-	} else if kind := covey.KindOf(err); (kind == covey.Internal || kind == covey.Corrupt) && ctx.Err() == nil {
-		s.log.Error("admin operation failed", "operation", r.name, "who", c.Name, "err", err) // Message hides the cause
-	}
-	if c.Role == admin.DomainAdmin {
+	in.logFailure(ctx, err)
+	if in.caller.Role == admin.DomainAdmin {
 		var none Resp
-		return none, d.safeError(err)
+		return none, in.scope.safeError(err)
 	}
 	return resp, err
 }
 
 // accessOf returns the access that a request needs. Some operations only show the current state if
 // the request has no change in it.
-func accessOf[Req any](a access, req Req) access {
+func accessOf(a access, req any) access {
 	shows := false
-	switch r := any(req).(type) {
+	switch r := req.(type) {
 	case admin.OutgoingRequest:
 		shows = r.Change == ""
 	case admin.Settings:

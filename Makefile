@@ -182,6 +182,15 @@ outgrow:
 mutants:
 	go run ./test/chaos $(CHAOS) mutants $(MUTANTS)
 
+# Whether the unit tests would notice: random one-line bugs in routes, set-up files,
+# lineage and host mail. MUTATE='-n 20 -seed 7 internal/drop' for another draw.
+MUTATE ?= internal/routing node/internal/routes node/internal/setup \
+	node/internal/lineage node/internal/pickup node/internal/hostmail internal/drop \
+	internal/addrscan internal/service/unattended cmd/covey/internal/sendmail
+.PHONY: mutate
+mutate:
+	go run ./test/mutate $(MUTATE)
+
 # Runs every step even if one fails. Fuzzing comes last because it takes hours.
 NIGHTLY_FUZZTIME ?= 10m
 nightly:

@@ -24,7 +24,7 @@ race:
 	$(RACE) ./...
 
 # Leaves out the tools, and the slow packages that start no goroutines.
-NOT_SERVERS = bench|cmd|test|placement|rules|internal/(message|ical|inflate|charset|thread)|outbound/(sign|report|publish)|webmail/(display|calendar|vcard|unwrap)|mailbox/textindex
+NOT_SERVERS = bench|cmd|test|placement|rules|internal/(message|calendar/ical|inflate|charset|thread)|outbound/(sign|report|publish)|webmail/(display|calendar|vcard|unwrap)|mailbox/textindex
 SERVERS = $$(go list ./... | grep -vE "^$$(go list -m)/($(NOT_SERVERS))(/|$$)")
 race-servers:
 	$(RACE) $(SERVERS)

@@ -45,11 +45,7 @@ var layers = map[string]int{
 	"transfer":                    5,
 	"backup":                      6,
 	"junk":                        6,
-	"internal/service/collection": 4,
-	"internal/service/meeting":    5,
 	"internal/service/copier":     6,
-	"internal/service/calendars":  6,
-	"internal/service/objectfile": 6,
 	"internal/service/unattended": 6,
 	"backup/restore":              7,
 	"migrate":                     7,
@@ -135,13 +131,28 @@ var layers = map[string]int{
 	"node":                        18,
 	"cmd":                         19,
 	"test":                        20,
+
+	// Calendars and contacts, from the formats to the front end and the workers.
+	"internal/calendar/csvlayout":   2,
+	"internal/calendar/ical":        2,
+	"internal/calendar/imip":        2,
+	"internal/calendar/eventedit":   3,
+	"internal/calendar/itip":        3,
+	"internal/calendar/vcard":       3,
+	"internal/calendar/collection":  4,
+	"internal/calendar/meeting":     5,
+	"internal/calendar/calendars":   6,
+	"internal/calendar/objectfile":  6,
+	"internal/calendar/dav":         7,
+	"internal/calendar/meetingmail": 7,
 }
 
 // internalGroups gives the range of heights for each group of packages in internal. Every other
 // package there is a leaf: it has height 1, and imports only other leaves and the root package.
 var internalGroups = map[string]struct{ lowest, highest int }{
-	"service": {4, 6},  // built on storage or the mail services, and below the front ends
-	"admin":   {8, 11}, // built on node/admin, and shared by the node, the console and the CLI
+	"service":  {4, 6},  // built on storage or the mail services, and below the front ends
+	"calendar": {2, 7},  // above the leaves, and below webmail and the node
+	"admin":    {8, 11}, // built on node/admin, and shared by the node, the console and the CLI
 }
 
 func TestInternalShowsItsLayers(t *testing.T) {

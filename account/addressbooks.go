@@ -8,10 +8,10 @@ import (
 	"errors"
 
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 	"github.com/covey-mail/covey/internal/feature"
-	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/internal/textclean"
-	"github.com/covey-mail/covey/internal/vcard"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )

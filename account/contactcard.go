@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/vcard"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 	"github.com/covey-mail/covey/storage"
 )
 

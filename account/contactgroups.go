@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey/internal/addrlist"
-	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 	"github.com/covey-mail/covey/internal/textclean"
-	"github.com/covey-mail/covey/internal/vcard"
 )
 
 // Members returns the people in the groups and the category with a name, ignoring case, sorted by

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/vcard"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 	"github.com/covey-mail/covey/storage"
 )
 

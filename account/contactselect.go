@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/storage"
 )
 

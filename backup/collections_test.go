@@ -3,7 +3,7 @@ package backup
 import (
 	"testing"
 
-	"github.com/covey-mail/covey/internal/service/collection/objecttest"
+	"github.com/covey-mail/covey/internal/calendar/collection/objecttest"
 	"github.com/covey-mail/covey/transfer"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/delivery/filter"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/service/calendars"
+	"github.com/covey-mail/covey/internal/calendar/calendars"
 	"github.com/covey-mail/covey/transfer"
 )
 

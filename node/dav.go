@@ -10,12 +10,12 @@ import (
 	"github.com/covey-mail/covey/autoconfig"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/httpd"
+	"github.com/covey-mail/covey/internal/calendar/calendars"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/dav"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/i18n"
-	"github.com/covey-mail/covey/internal/service/calendars"
-	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/mailbox"
-	"github.com/covey-mail/covey/node/internal/dav"
 )
 
 const davPath = dav.Path

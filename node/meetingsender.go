@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/covey-mail/covey/internal/calendar/meetingmail"
 	"github.com/covey-mail/covey/internal/ctxtime"
-	"github.com/covey-mail/covey/node/internal/meetingmail"
 	"github.com/covey-mail/covey/submission"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
-	"github.com/covey-mail/covey/internal/itip"
-	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/service/meeting"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/calendar/meeting"
+	"github.com/covey-mail/covey/internal/calendar/meetingmail"
 	"github.com/covey-mail/covey/node/admin"
-	"github.com/covey-mail/covey/node/internal/meetingmail"
 	"github.com/covey-mail/covey/submission"
 )
 

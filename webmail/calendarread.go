@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ical"
-	"github.com/covey-mail/covey/internal/itip"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/calendar/meeting"
 	"github.com/covey-mail/covey/internal/memory"
-	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/service/meeting"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/account"
+	"github.com/covey-mail/covey/internal/calendar/calendars"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/i18n"
-	"github.com/covey-mail/covey/internal/service/calendars"
 	"github.com/covey-mail/covey/internal/webui"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey/account"
-	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 	"github.com/covey-mail/covey/internal/textclean"
-	"github.com/covey-mail/covey/internal/vcard"
 )
 
 // An uploadedFile is held in chunks, so that memory is reserved as it arrives.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/objectfile"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/service/objectfile"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/webmail/display"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey/account"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 	"github.com/covey-mail/covey/internal/i18n"
-	"github.com/covey-mail/covey/internal/vcard"
 )
 
 // maxFieldRows is how many addresses or numbers vcard.Fields holds.

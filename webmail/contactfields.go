@@ -7,9 +7,9 @@ import (
 
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
-	"github.com/covey-mail/covey/internal/vcard"
 )
 
 // A contactField connects inputs of the contact form to a part of a card. It is the unit in which

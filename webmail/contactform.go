@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey/account"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/textclean"
-	"github.com/covey-mail/covey/internal/vcard"
 )
 
 // A contactForm is the form for one card.

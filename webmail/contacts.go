@@ -10,9 +10,9 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/internal/addrlist"
-	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 	"github.com/covey-mail/covey/internal/textclean"
-	"github.com/covey-mail/covey/internal/vcard"
 	"github.com/covey-mail/covey/webmail/display"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/internal/addrlist"
-	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/covey-mail/covey/internal/eventedit"
+	"github.com/covey-mail/covey/internal/calendar/eventedit"
 )
 
 // An eventQuestion asks which occurrences a change is for, and whether to send it. Its page posts the

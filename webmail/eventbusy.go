@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/eventedit"
+	"github.com/covey-mail/covey/internal/calendar/eventedit"
+	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/i18n"
-	"github.com/covey-mail/covey/internal/ical"
 )
 
 const (

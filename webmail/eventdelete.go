@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/eventedit"
-	"github.com/covey-mail/covey/internal/ical"
-	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/service/meeting"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/eventedit"
+	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/calendar/meeting"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/internal/addrlist"
-	"github.com/covey-mail/covey/internal/eventedit"
+	"github.com/covey-mail/covey/internal/calendar/eventedit"
 	"github.com/covey-mail/covey/internal/i18n"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/eventedit"
+	"github.com/covey-mail/covey/internal/calendar/eventedit"
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/submission"
 	"github.com/covey-mail/covey/webmail/calendar"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/directory/directorytest"
-	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/service/meeting"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/meeting"
 	"github.com/covey-mail/covey/mailbox"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
-	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/mailbox"
 )
 

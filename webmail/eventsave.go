@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/eventedit"
-	"github.com/covey-mail/covey/internal/service/calendars"
-	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/service/meeting"
+	"github.com/covey-mail/covey/internal/calendar/calendars"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/eventedit"
+	"github.com/covey-mail/covey/internal/calendar/meeting"
 )
 
 // save stores the form. After any error it shows the form again, so that nothing typed is lost.

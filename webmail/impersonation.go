@@ -10,8 +10,8 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/rawheader"
-	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/storage"
 )
 

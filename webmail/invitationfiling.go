@@ -10,13 +10,13 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/calendar/calendars"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/calendar/meeting"
 	"github.com/covey-mail/covey/internal/charset"
-	"github.com/covey-mail/covey/internal/ical"
-	"github.com/covey-mail/covey/internal/itip"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/service/calendars"
-	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/service/meeting"
 	"github.com/covey-mail/covey/webmail/calendar"
 	"github.com/covey-mail/covey/webmail/display"
 )

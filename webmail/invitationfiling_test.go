@@ -10,7 +10,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/httpd"
-	"github.com/covey-mail/covey/internal/service/collection"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 )
 
 const (

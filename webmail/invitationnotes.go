@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ical"
-	"github.com/covey-mail/covey/internal/service/calendars"
+	"github.com/covey-mail/covey/internal/calendar/calendars"
+	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/webmail/calendar"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/i18n"
-	"github.com/covey-mail/covey/internal/ical"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/webmail/calendar"
 	"github.com/covey-mail/covey/webmail/display"

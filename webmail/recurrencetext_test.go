@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/webmail/calendar"
 )
 

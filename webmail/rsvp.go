@@ -12,8 +12,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/calendar/itip"
 	"github.com/covey-mail/covey/internal/i18n"
-	"github.com/covey-mail/covey/internal/itip"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/mailbox"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/feature"
-	"github.com/covey-mail/covey/internal/service/collection"
 )
 
 // CalendarSharing changes calendar shares, and records in the audit log that the user did so.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/backup"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/pagesize"
-	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )

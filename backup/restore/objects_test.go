@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/service/collection/objecttest"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/collection/objecttest"
 	"github.com/covey-mail/covey/transfer"
 	"github.com/covey-mail/covey/transfer/transfertest"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/internal/admin/ops"
-	"github.com/covey-mail/covey/internal/service/objectfile"
+	"github.com/covey-mail/covey/internal/calendar/objectfile"
 	"github.com/covey-mail/covey/migrate/export"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"

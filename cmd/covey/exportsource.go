@@ -5,7 +5,7 @@ import (
 
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/backup/restore"
-	"github.com/covey-mail/covey/internal/service/objectfile"
+	"github.com/covey-mail/covey/internal/calendar/objectfile"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )

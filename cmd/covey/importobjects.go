@@ -9,8 +9,8 @@ import (
 
 	"github.com/covey-mail/covey/cmd/covey/internal/importer"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/calendar/objectfile"
 	"github.com/covey-mail/covey/internal/feature"
-	"github.com/covey-mail/covey/internal/service/objectfile"
 	"github.com/covey-mail/covey/node/admin"
 )
 

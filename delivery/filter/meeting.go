@@ -8,7 +8,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/inbound"
-	"github.com/covey-mail/covey/internal/imip"
+	"github.com/covey-mail/covey/internal/calendar/imip"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/storage"
 )

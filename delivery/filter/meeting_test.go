@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey/inbound"
-	"github.com/covey-mail/covey/internal/imip"
+	"github.com/covey-mail/covey/internal/calendar/imip"
 )
 
 func TestMeetingMarker(t *testing.T) {

@@ -29,7 +29,7 @@ var errorSources = map[string][]string{
 	"directory/resolve.go":                 nil,
 	"directory/share":                      nil,
 	"internal/addrlist/":                   nil,
-	"internal/service/objectfile/":         nil,
+	"internal/calendar/objectfile/":        nil,
 	"junk/":                                nil,
 	"mailbox/":                             nil,
 	"node/control/auditstate.go":           nil,

@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/service/objectfile"
+	"github.com/covey-mail/covey/internal/calendar/objectfile"
 	"github.com/covey-mail/covey/migrate/internal/sniff"
 	"github.com/covey-mail/covey/migrate/mailfile"
 	"github.com/covey-mail/covey/storage"

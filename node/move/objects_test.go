@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/service/collection/objecttest"
+	"github.com/covey-mail/covey/internal/calendar/collection/objecttest"
 	"github.com/covey-mail/covey/transfer"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/pagesize"
-	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/internal/service/copier"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"

@@ -8,7 +8,7 @@
 // Covey has its own parser instead of a library such as go-ical because invitations are untrusted
 // and often malformed. This one skips lines that it cannot parse, limits every count and length,
 // and resolves Windows zone names and VTIMEZONE rules. It also keeps the original properties, which
-// a reply must repeat exactly. The syntax is read by package internal/ical.
+// a reply must repeat exactly. The syntax is read by package internal/calendar/ical.
 //
 // Limits: the first 1 MiB of a file, 50 events, 20 time zones and 500 guests per event. A property
 // value is limited to 4 KiB and a parameter value to 400 bytes.
@@ -20,7 +20,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/calendar/ical"
 )
 
 const (

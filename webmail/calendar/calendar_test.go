@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/calendar/ical"
 )
 
 // event returns a file with one event of these lines, and what it says of Berlin as Outlook does.

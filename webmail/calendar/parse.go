@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/calendar/ical"
 )
 
 // A parser reads a file line by line.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/calendar/ical"
 )
 
 // allDay is the property that Exchange sets on a midnight-to-midnight event to make it an all-day

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/covey-mail/covey/internal/csvlayout"
-	"github.com/covey-mail/covey/internal/vcard"
+	"github.com/covey-mail/covey/internal/calendar/csvlayout"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 )
 
 func readCSV(file *vcard.File, report *Report, yield func(Card) error) (err error) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/covey-mail/covey/internal/vcard"
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 )
 
 // Read calls yield for each vCard in r, and stops if yield returns an error. It accepts a card that

@@ -18,8 +18,8 @@ import (
 	"io"
 	"strings"
 
+	"github.com/covey-mail/covey/internal/calendar/vcard"
 	"github.com/covey-mail/covey/internal/textclean"
-	"github.com/covey-mail/covey/internal/vcard"
 )
 
 const (

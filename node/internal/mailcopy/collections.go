@@ -9,8 +9,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/service/collection"
-	"github.com/covey-mail/covey/internal/service/objectfile"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/objectfile"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/transfer"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/service/collection/objecttest"
+	"github.com/covey-mail/covey/internal/calendar/collection/objecttest"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 	"github.com/covey-mail/covey/transfer/transfertest"

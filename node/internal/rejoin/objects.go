@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/durable"
-	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/pagesize"
-	"github.com/covey-mail/covey/internal/service/collection"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/node/internal/peers"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/covey-mail/covey/internal/admin/copytarget"
-	"github.com/covey-mail/covey/internal/service/objectfile"
+	"github.com/covey-mail/covey/internal/calendar/objectfile"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/transfer"
 )

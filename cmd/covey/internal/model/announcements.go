@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/covey-mail/covey/internal/imip"
+	"github.com/covey-mail/covey/internal/calendar/imip"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/covey-mail/covey/internal/ical"
+	"github.com/covey-mail/covey/internal/calendar/ical"
 )
 
 // meetingCopies is the collection of the slots for meetings. They are in the home calendar, but Covey

@@ -1,0 +1,131 @@
+package calendars
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+)
+
+// A Calendar is a calendar as one user may see and change it. It belongs to one request, and is not safe
+// for concurrent use. Every method that returns content hides what is private to another owner.
+type Calendar struct {
+	ID         string // unique for the user; the name, for their own calendars
+	Owner      directory.Account
+	Key        collection.Key // in the owner's account
+	Properties collection.Properties
+	Shared     bool // the owner is another account
+	Writable   bool
+	Err        error // the owner's account cannot be reached; Get and Each then fail, and nothing else can be read
+
+	user    *User
+	store   *collection.Store
+	listed  *collection.Collection
+	renamed bool // the title is the user's own
+}
+
+// Get returns the current version of an object.
+func (c *Calendar) Get(ctx context.Context, name string) (collection.Object, error) {
+	if c.Err != nil {
+		return collection.Object{}, c.Err
+	}
+	o, err := c.store.Get(ctx, c.Key, name)
+	if err != nil {
+		return collection.Object{}, err
+	}
+	return c.visible(o)
+}
+
+// Each calls fn for the objects that may overlap a range, whose zero ends are open.
+func (c *Calendar) Each(ctx context.Context, start, end time.Time, fn func(collection.Object) error) error {
+	if c.Err != nil {
+		return c.Err
+	}
+	entries, err := c.listed.Entries(ctx)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if !e.MayOverlap(start, end) {
+			continue
+		}
+		o, err := c.Read(ctx, e)
+		if errors.Is(err, collection.ErrNoObject) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if err := fn(o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Len returns the number of objects.
+func (c *Calendar) Len() int { return c.listed.Len() }
+
+// tokenSuffix makes clients start over when their rights change, because readers get no alarms.
+func (c *Calendar) tokenSuffix() string {
+	if c.Writable {
+		return ""
+	}
+	return "-read"
+}
+
+// mask gives readers other ETags than editors, for the same reason. It changes the list in place.
+func (c *Calendar) mask(list ...*collection.Entry) []*collection.Entry {
+	if !c.Writable {
+		for i, e := range list {
+			list[i] = e.Masked()
+		}
+	}
+	return list
+}
+
+// Token is like collection.Collection.Token.
+func (c *Calendar) Token() string { return c.listed.Token() + c.tokenSuffix() }
+
+// Changes is like collection.Collection.Changes.
+func (c *Calendar) Changes(ctx context.Context, since string, limit int) (collection.Changes, error) {
+	token, ok := strings.CutSuffix(since, c.tokenSuffix())
+	if !ok && since != "" {
+		return collection.Changes{}, collection.ErrToken
+	}
+	changes, err := c.listed.Changes(ctx, token, limit)
+	changes.Entries = c.mask(changes.Entries...)
+	changes.Token += c.tokenSuffix()
+	return changes, err
+}
+
+// Entries is like collection.Collection.Entries. The sizes are those of the owner's versions.
+func (c *Calendar) Entries(ctx context.Context) ([]*collection.Entry, error) {
+	list, err := c.listed.Entries(ctx)
+	return c.mask(list...), err
+}
+
+// Lookup is like collection.Collection.Lookup.
+func (c *Calendar) Lookup(ctx context.Context, name string) (*collection.Entry, error) {
+	e, err := c.listed.Lookup(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return c.mask(e)[0], nil
+}
+
+// Read is like collection.Collection.Read.
+func (c *Calendar) Read(ctx context.Context, e *collection.Entry) (collection.Object, error) {
+	e, err := c.listed.Lookup(ctx, e.Name) // e may be masked
+	if err != nil {
+		return collection.Object{}, err
+	}
+	o, err := c.listed.Read(ctx, e)
+	if err != nil {
+		return collection.Object{}, err
+	}
+	return c.visible(o)
+}

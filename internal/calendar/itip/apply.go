@@ -1,0 +1,147 @@
+package itip
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/calendar/ical"
+)
+
+// Incoming is a message that the user has received.
+type Incoming struct {
+	Message *ical.Component
+	Me      Match
+	Sender  Match // the addresses of the verified sender
+
+	// Member is optional, for invitations to a list. It is added as an attendee if a REQUEST does not
+	// name the user, or if the meeting does not name the sender of a REPLY.
+	Member covey.Address
+}
+
+// Applied is the effect of a message.
+type Applied struct {
+	Calendar    *ical.Component // to store; nil if nothing changes
+	AnswersOnly bool            // the Schedule-Tag stays (RFC 6638 section 3.2.10)
+}
+
+// Apply applies a message to the user's copy, which is nil if there is none. A canceled meeting stays,
+// with STATUS:CANCELLED, so that a late invitation cannot bring it back. For the same reason, a CANCEL
+// creates a copy if it describes the event.
+func Apply(stored *ical.Component, in Incoming) (Applied, error) {
+	old, message, err := readBoth(stored, in.Message)
+	if err != nil {
+		return Applied{}, err
+	}
+	if len(message.events) == 0 || !sameUID(old, message) {
+		return Applied{}, ErrMessage
+	}
+	var result *ical.Component
+	method := MethodOf(in.Message)
+	switch method {
+	case Request, Cancel:
+		result, err = applyUpdate(old, message, in)
+	case Reply:
+		result, err = applyReply(old, message, in)
+	default:
+		err = ErrMessage
+	}
+	if err := cmp.Or(err, old.err(), message.err()); err != nil || result == nil {
+		return Applied{}, err
+	}
+	data := result.Encode()
+	if stored != nil && bytes.Equal(data, stored.Encode()) {
+		return Applied{}, nil
+	}
+	_, err = ical.Describe(data)
+	if err := cmp.Or(err, checkLimits(result)); err != nil {
+		return Applied{}, err
+	}
+	return Applied{result, method == Reply}, nil
+}
+
+func sameUID(a, b *meeting) bool {
+	uids := make(map[string]bool)
+	for _, c := range slices.Concat(a.cal.Children, b.cal.Children) {
+		if c.Name == "VEVENT" {
+			uids[c.Line("UID").Text()] = true
+		}
+	}
+	return len(uids) == 1
+}
+
+// applyReply changes the sender's answers in the organizer's copy (RFC 5546 section 3.2.3).
+func applyReply(m, message *meeting, in Incoming) (*ical.Component, error) {
+	if len(m.events) == 0 {
+		return nil, nil
+	}
+	if !in.Me.names(organizerLine(m.cal)) || message.organized && !in.Me.names(organizerLine(message.cal)) {
+		return nil, ErrSender
+	}
+	listed := slices.ContainsFunc(Attendees(m.cal), in.Sender)
+	mayJoin := !in.Member.IsZero() && in.Sender(in.Member)
+	if !listed && !mayJoin || !slices.ContainsFunc(Attendees(message.cal), in.Sender) {
+		return nil, ErrSender
+	}
+	var ofSeries *event // the reply for the series, once it has been recorded
+	for _, id := range differences(m, message) {
+		target := m.at(id)
+		reply, explicit := message.events[id]
+		if !explicit && m.events[id] != nil && sameTimes(target, m.derive(id)) {
+			reply = ofSeries // the sender may not know of this override
+		}
+		answer := reply.find(in.Sender)
+		if answer == nil || !target.live() {
+			continue
+		}
+		address, _ := Address(answer)
+		l := cmp.Or(target.line(address), target.find(in.Sender))
+		if !target.accepts(reply, l) || !explicit && l.Param(paramReplied) != "" {
+			continue
+		}
+		if l == nil && mayJoin && (explicit || maps.Equal(target.roles(), m.events[series].roles())) {
+			l = addAttendee(target.Component, in.Member)
+		}
+		if l == nil {
+			continue
+		}
+		if err := recordAnswer(l, partStat(answer)); err != nil {
+			return nil, err
+		}
+		if explicit {
+			l.SetParam(paramReplied, decimal(versionOf(reply.Component).stamp))
+		}
+		if id == series {
+			ofSeries = reply
+		}
+		m.override(id, target)
+	}
+	return m.cal, nil
+}
+
+func recordAnswer(l *ical.Line, answer PartStat) error {
+	if !slices.Contains([]PartStat{NeedsAction, Accepted, Tentative, Declined, "DELEGATED"}, answer) {
+		return ErrMessage
+	}
+	l.SetParam("PARTSTAT", string(answer))
+	l.SetParam("RSVP")
+	l.SetParam("SCHEDULE-STATUS", statusReplied)
+	return nil
+}
+
+// asked returns the lowest SEQUENCE that a reply from an attendee must have.
+func (e *event) asked(l *ical.Line) int64 {
+	return number(cmp.Or(l.Param(paramAsked), e.Line("SEQUENCE").Value()))
+}
+
+// accepts reports whether a reply is about the event's present time, and no older than the attendee's last.
+func (e *event) accepts(reply *event, l *ical.Line) bool {
+	v := versionOf(reply.Component)
+	dropped := number(l.Param(paramDropped))
+	if reply.Line("RECURRENCE-ID") != nil && dropped != 0 && v.stamp <= dropped {
+		return false
+	}
+	return v.sequence >= e.asked(l) && v.stamp >= number(l.Param(paramReplied))
+}

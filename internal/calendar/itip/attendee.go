@@ -1,0 +1,288 @@
+package itip
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/calendar/ical"
+)
+
+// An attendeeEdit is a change by an attendee (RFC 6638 section 3.2.2).
+type attendeeEdit struct{ *edit }
+
+func (e attendeeEdit) byServer() bool {
+	return byServer(cmp.Or(organizerLine(e.New), organizerLine(e.Old)))
+}
+
+// deleted returns the occurrences that the user, not the organizer, has excluded.
+func (m *meeting) deleted(me Match) map[instance]bool {
+	ids := make(map[instance]bool)
+	for _, id := range m.events[series].find(me).Params(paramDeleted) {
+		ids[instance(number(id))] = true
+	}
+	return ids
+}
+
+func setDeleted(l *ical.Line, ids map[instance]bool) {
+	var values []string
+	for id, deleted := range ids {
+		if deleted {
+			values = append(values, decimal(int64(id)))
+		}
+	}
+	slices.Sort(values)
+	l.SetParam(paramDeleted, values...)
+}
+
+// check rejects changes to the organizer, the times, the title, the place and the guest list. Clients
+// rewrite the other properties unasked, so those are stored until the next update replaces them.
+func (e attendeeEdit) check() error {
+	if e.Old == nil {
+		return nil
+	}
+	organizer, _ := OrganizerOf(e.Old)
+	if now, _ := OrganizerOf(e.New); now != organizer {
+		return ErrAttendeeChange
+	}
+	deleted := e.old.deleted(e.Me)
+	for _, id := range e.ids {
+		old, next := e.old.at(id), e.next.at(id)
+		if !next.live() || old == nil && deleted[id] { // deleting, or undoing that
+			continue
+		}
+		if !sameTimes(old, next) || old.texts("SUMMARY", "LOCATION") != next.texts("SUMMARY", "LOCATION") {
+			return ErrAttendeeChange
+		}
+		for address := range next.attendees {
+			if e.next.events[id] != nil && old.line(address) == nil && address != organizer && !e.Me(address) {
+				return ErrAttendeeChange
+			}
+		}
+	}
+	return nil
+}
+
+// takeOverReplies reports whether Thunderbird has filed an invitation or an update from mail. It marks
+// those SCHEDULE-AGENT=CLIENT but then leaves the reply to the server, so the mark is removed. It
+// deliberately does not answer encrypted mail.
+func (e attendeeEdit) takeOverReplies() bool {
+	var marked []*ical.Line
+	for _, next := range e.next.events {
+		if next.Line("X-MOZ-RECEIVED-ENCRYPTED") != nil {
+			return false
+		}
+		l := next.Line("ORGANIZER")
+		if keyword(l.Param("SCHEDULE-AGENT")) == "CLIENT" && next.Line("X-MOZ-RECEIVED-SEQUENCE") != nil {
+			marked = append(marked, l)
+		}
+	}
+	for _, l := range marked {
+		l.SetParam("SCHEDULE-AGENT")
+	}
+	return len(marked) > 0
+}
+
+func (e attendeeEdit) prepare() error {
+	fromMail := e.takeOverReplies() // the changes and the version are then the organizer's
+	if !fromMail {
+		if !e.byServer() {
+			return nil
+		}
+		if err := e.check(); err != nil {
+			return err
+		}
+	}
+	for id, next := range e.next.events {
+		old := e.old.at(id)
+		var organizer *ical.Line
+		if old != nil {
+			organizer = old.Line("ORGANIZER")
+		}
+		if old != nil && !fromMail {
+			versionOf(old.Component).write(next.Component)
+		}
+		if l := next.Line("ORGANIZER"); l != nil {
+			carryState(l, organizer, Reply)
+		}
+		if l := next.find(e.Me); l != nil {
+			copyParams(l, old.find(e.Me), stateParams...)
+		}
+	}
+	if answered := e.answered(); len(answered) > 0 {
+		e.record(answered)
+	}
+	return nil
+}
+
+// record notes in the new version that replies are sent.
+func (e attendeeEdit) record(answered []instance) {
+	stamp := decimal(e.stamp())
+	for _, next := range e.next.events {
+		if l := next.find(e.Me); l != nil {
+			l.SetParam(paramReplied, stamp)
+		}
+		if l := next.Line("ORGANIZER"); l != nil {
+			l.SetParam("SCHEDULE-STATUS", statusSent)
+		}
+	}
+	if l := e.next.events[series].find(e.Me); l != nil {
+		deleted := e.old.deleted(e.Me)
+		for _, id := range answered {
+			deleted[id] = id != series && !e.next.at(id).live()
+		}
+		setDeleted(l, deleted)
+	}
+}
+
+// stamp returns a DTSTAMP that is later than those of the user's earlier replies.
+func (e attendeeEdit) stamp() int64 {
+	stamp := e.Now.Unix()
+	for _, old := range e.old.events {
+		stamp = max(stamp, number(old.find(e.Me).Param(paramReplied))+1)
+	}
+	return stamp
+}
+
+// answer counts every way of removing an event as declining it.
+func (e attendeeEdit) answer(in *event) PartStat {
+	if l := in.find(e.Me); l != nil && in.live() {
+		return partStat(l)
+	}
+	return Declined
+}
+
+// answered returns the instances that need a reply.
+func (e attendeeEdit) answered() []instance {
+	var ids []instance
+	deleted := e.old.deleted(e.Me)
+	ofSeries := e.answer(e.next.events[series])
+	for _, id := range e.ids {
+		old, next := e.old.at(id), e.next.at(id)
+		before, after := e.answer(old), e.answer(next)
+		invitation := old
+		if e.Old == nil {
+			before = NeedsAction
+		}
+		if e.Old == nil || deleted[id] && next.live() {
+			invitation = next
+		}
+		if !invitation.live() || invitation.find(e.Me) == nil || !e.upcoming(id) {
+			continue
+		}
+		forced := next != nil && number(next.Line("ORGANIZER").Param(paramForced)) > number(invitation.Line("ORGANIZER").Param(paramForced))
+		exception := len(ids) > 0 && ids[0] == series && after != ofSeries
+		newTime := old.live() && next.live() && after != NeedsAction && !sameTimes(old, next) // see takeOverReplies
+		if before != after || forced || exception || newTime {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// messages returns one reply for the series with its exceptions, or one for each occurrence.
+func (e attendeeEdit) messages() []Message {
+	if !e.byServer() {
+		return nil
+	}
+	var messages []Message
+	organizer, _ := OrganizerOf(cmp.Or(e.Old, e.New))
+	stamp := e.stamp()
+	ids := e.answered()
+	for i, id := range ids {
+		source := e.next.at(id)
+		answer := e.answer(source)
+		if !source.live() || source.find(e.Me) == nil {
+			source = e.old.at(id)
+		}
+		c := e.reply(source, answer, stamp)
+		if i > 0 && ids[0] == series {
+			messages[0].Calendar.Children = append(messages[0].Calendar.Children, c)
+			continue
+		}
+		from, _ := Address(c.Line("ATTENDEE"))
+		m := source.meeting.message(Reply, from, c)
+		m.To = []covey.Address{organizer}
+		m.Answer = answer
+		messages = append(messages, m)
+	}
+	return messages
+}
+
+// reply leaves out the description and the like, to which the user may have added notes.
+func (e attendeeEdit) reply(source *event, answer PartStat, stamp int64) *ical.Component {
+	names := []string{"UID", "RECURRENCE-ID", "SEQUENCE", "DTSTAMP", "DTSTART", "DTEND", "DURATION", "RRULE", "SUMMARY", "LOCATION", "ORGANIZER"}
+	c := source.meeting.outgoing(source)
+	own := attendee(c, e.Me)
+	own.SetParam("PARTSTAT", string(answer))
+	own.SetParam("RSVP")
+	c.Children = nil
+	c.Lines = slices.DeleteFunc(c.Lines, func(l *ical.Line) bool { return l != own && !slices.Contains(names, l.Name) })
+	version{versionOf(c).sequence, stamp}.write(c)
+	return c
+}
+
+// An Answer is the user's answer to an invitation.
+type Answer struct {
+	Me       Match
+	PartStat PartStat
+	Instance time.Time     // the recurrence ID, or zero for the whole meeting
+	Zone     ical.TimeZone // of the Timeline that Instance comes from
+}
+
+// SetAnswer returns cal with an answer, as the new version for Prepare. An answer for a series leaves
+// the occurrences that were answered differently, unless it declines.
+func SetAnswer(cal *ical.Component, a Answer) (*ical.Component, error) {
+	m, err := read(cal, nil)
+	if err != nil {
+		return nil, err
+	}
+	ids := m.instances()
+	usual := m.events[series].find(a.Me)
+	setsAll := usual == nil || a.PartStat == Declined || !a.Instance.IsZero()
+	follows := []PartStat{NeedsAction, partStat(usual)}
+	if !a.Instance.IsZero() {
+		id, ok := m.locate(a.Instance, a.Zone)
+		if !ok {
+			return nil, ErrNoOccurrence
+		}
+		m.override(id, m.at(id))
+		ids = []instance{id}
+	}
+	invited := false
+	for _, id := range ids {
+		l := m.events[id].find(a.Me)
+		if l != nil && (setsAll || slices.Contains(follows, partStat(l))) {
+			l.SetParam("PARTSTAT", string(a.PartStat))
+			l.SetParam("RSVP")
+			invited = true
+		}
+	}
+	if !invited {
+		return nil, ErrNotInvited
+	}
+	return m.cal, nil
+}
+
+// locate finds the occurrence that has a recurrence ID when dates and floating times are in zone.
+func (m *meeting) locate(at time.Time, zone ical.TimeZone) (instance, bool) {
+	t := ical.NewTimeline(m.cal, zone)
+	for id, e := range m.events {
+		if id == series {
+			continue
+		}
+		name := &ical.Component{Lines: []*ical.Line{e.Line("RECURRENCE-ID")}}
+		if t.Extent(name).Start.Equal(at) {
+			return id, true
+		}
+	}
+	if c := t.Derive(at); c != nil {
+		for _, start := range m.timeline.RecurrenceIDs(c.Line("RECURRENCE-ID")) {
+			if id := instance(start.Unix()); m.at(id) != nil {
+				return id, true
+			}
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,276 @@
+package itip
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey/internal/calendar/ical"
+)
+
+// An update applies the organizer's REQUEST or CANCEL to an attendee's copy.
+type update struct {
+	Incoming
+	old, message *meeting
+	events       map[instance]*ical.Component // the result; an event of old is replaced, never edited
+}
+
+// applyUpdate returns nil if nothing changes.
+func applyUpdate(old, message *meeting, in Incoming) (*ical.Component, error) {
+	organizer := organizerLine(message.cal)
+	if !in.Sender.names(organizer) || len(old.cal.Children) > 0 && !in.Sender.names(organizerLine(old.cal)) {
+		return nil, ErrSender
+	}
+	part := PartOf(old.cal, in.Me)
+	if in.Me.names(organizer) || part.Role == Organizer { // a list has sent it back
+		return nil, nil
+	}
+	u := update{in, old, message, make(map[instance]*ical.Component)}
+	for id, e := range old.events {
+		u.events[id] = e.Component
+	}
+	before := maps.Clone(u.events)
+	if MethodOf(in.Message) == Cancel {
+		u.cancel()
+	} else {
+		u.Member = cmp.Or(part.Address, in.Member)
+		if u.Member.IsZero() && PartOf(message.cal, in.Me).Role == None {
+			return nil, ErrNotInvited
+		}
+		u.request()
+	}
+	if maps.Equal(before, u.events) {
+		return nil, nil
+	}
+	return u.calendar(), nil
+}
+
+// supersedes reports whether an event of the message is later than what is stored. Other servers give
+// two changes within a second the same version, and then the order of arrival decides.
+func (u update) supersedes(id instance, e *event) bool {
+	old := u.old.events[id]
+	if old == nil {
+		return !u.old.outdates(id, e)
+	}
+	if order := versionOf(e.Component).compare(versionOf(old.Component)); order != 0 {
+		return order > 0
+	}
+	excludesMore := id == series && slices.ContainsFunc(slices.Collect(maps.Keys(u.message.excluded)), func(id instance) bool {
+		return !u.old.excluded[id]
+	})
+	return old.live() && (e.canceled || excludesMore || !sameContent(old, e))
+}
+
+// outdates reports whether the master replaces an override that did not come with it. Its absence alone
+// does not, because a series and its exceptions may be sent separately.
+func (m *meeting) outdates(id instance, override *event) bool {
+	if m.events[series] == nil {
+		return false
+	}
+	master, v := versionOf(m.events[series].Component), versionOf(override.Component)
+	switch {
+	case v.stamp > master.stamp, v.stamp == master.stamp && v.sequence > master.sequence:
+		return false
+	case m.excluded[id] || !m.derive(id).live():
+		return true
+	}
+	return v.sequence < master.sequence || override.canceled && v.compare(master) < 0
+}
+
+func (u update) request() {
+	master := u.message.events[series]
+	replacesSeries := master != nil && u.supersedes(series, master)
+	for id, e := range u.message.events {
+		if replacesSeries && u.old.events[id] == nil || u.supersedes(id, e) {
+			u.events[id] = u.personalize(e, u.old.at(id))
+		}
+	}
+	if replacesSeries {
+		u.followSeries()
+	}
+	if u.events[series] != nil {
+		u.reconcileExclusions(replacesSeries)
+	}
+}
+
+// followSeries updates the stored overrides that a new master came without.
+func (u update) followSeries() {
+	stamp := versionOf(u.events[series]).stamp
+	for id, old := range u.old.events {
+		switch {
+		case u.message.events[id] != nil, versionOf(old.Component).stamp > stamp:
+		case u.old.plain(id) && u.message.at(id) != nil: // it holds the user's answer or alarm
+			u.events[id] = u.personalize(u.message.at(id), old)
+		case u.message.outdates(id, old):
+			delete(u.events, id)
+		}
+	}
+}
+
+// reconcileExclusions keeps the occurrences that the user has deleted away unless they have moved, and
+// removes the EXDATEs that would hide a later override.
+func (u update) reconcileExclusions(replacesSeries bool) {
+	source := u.old
+	if replacesSeries {
+		source = u.message
+	}
+	master := u.events[series].Clone()
+	deleted := u.old.deleted(u.Me)
+	for _, id := range slices.Sorted(maps.Keys(deleted)) {
+		next := cmp.Or(u.message.events[id], source.derive(id))
+		deleted[id] = sameTimes(u.old.derive(id), next) || u.message.events[id] != nil && partStat(next.find(u.Me)) == Declined
+		if !deleted[id] {
+			continue
+		}
+		delete(u.events, id)
+		if !source.excluded[id] {
+			exclude(master, next.Component)
+		}
+	}
+	if l := attendee(master, u.Me); l != nil {
+		setDeleted(l, deleted)
+	}
+	source.removeDates(master, "EXDATE", func(id instance) bool { return u.events[id] != nil })
+	if !slices.Equal(master.Encode(), u.events[series].Encode()) {
+		u.events[series] = master
+	}
+}
+
+// personalize returns the organizer's event with the user's settings from old, which may be nil.
+func (u update) personalize(e, old *event) *ical.Component {
+	c := public(e.Component)
+	own := attendee(c, u.Me)
+	if own == nil && !u.Member.IsZero() {
+		own = addAttendee(c, u.Member)
+	}
+	previous := old.find(u.Me)
+	keepsAnswer := old.live() && !rescheduled(old, e)
+	for l := range c.All("ATTENDEE") {
+		if u.Me.names(l) && (old != nil || partStat(l) != Declined) { // the organizer cannot accept for the user
+			l.SetParam("PARTSTAT", string(NeedsAction))
+		}
+	}
+	if own != nil && previous != nil {
+		if keepsAnswer {
+			copyParams(own, previous, "PARTSTAT", "RSVP")
+		}
+		copyParams(own, previous, paramReplied)
+	}
+	if old == nil {
+		return c
+	}
+	// Clients make a declined event transparent, which must not outlast the answer.
+	keepsTransp := old.Line("TRANSP") != nil && (keepsAnswer || old.live() && partStat(previous) != Declined)
+	if keepsTransp {
+		c.Ensure("TRANSP").SetValue(old.Line("TRANSP").Value())
+	}
+	if class := keyword(old.Line("CLASS").Value()); class != "" && class != "PUBLIC" {
+		c.Ensure("CLASS").SetValue(class) // only the user may show it to those who share the calendar
+	}
+	for _, l := range old.Lines {
+		if isPrivate(l) {
+			c.Lines = append(c.Lines, l)
+		}
+	}
+	c.Children = slices.AppendSeq(c.Children, old.Components("VALARM"))
+	return c
+}
+
+// cancel applies a CANCEL (RFC 5546 section 3.2.5).
+func (u update) cancel() {
+	cutsRest := true // only the earliest range matters
+	for _, id := range u.message.instances() {
+		e := u.message.events[id]
+		removesOthers := !e.canceled && len(e.attendees) > 0 && e.find(u.Me) == nil && u.Member.IsZero()
+		e.canceled = true
+		if removesOthers {
+			continue
+		}
+		v := versionOf(e.Component)
+		if old := u.old.events[id]; old != nil && v.stamp > versionOf(old.Component).stamp {
+			// Cyrus raises SEQUENCE in an invitation but not in its own copy, from which it cancels.
+			v = v.atLeast(versionOf(old.Component))
+			v.write(e.Component)
+		}
+		if u.supersedes(id, e) {
+			u.cancelOne(id, e)
+		} else if id == series || u.old.outdates(id, e) {
+			continue
+		}
+		if cutsRest && (id == series || changesFuture(e.Component)) {
+			cutsRest = false
+			u.cancelAfter(id, v)
+		}
+	}
+}
+
+func (u update) cancelOne(id instance, e *event) {
+	v := versionOf(e.Component)
+	if old := u.old.at(id); old != nil {
+		u.events[id] = markCanceled(old.Clone(), v)
+	} else if e.Line("DTSTART") != nil && !u.old.deleted(u.Me)[id] {
+		u.events[id] = markCanceled(u.personalize(e, nil), v)
+	}
+}
+
+// cancelAfter cancels the later overrides. It also ends the series, because few clients understand RANGE.
+func (u update) cancelAfter(last instance, v version) {
+	for id, old := range u.old.events {
+		if have := versionOf(old.Component); id > last && have.stamp <= v.stamp {
+			u.events[id] = markCanceled(old.Clone(), v.atLeast(have))
+		}
+	}
+	old := u.old.events[series]
+	if last == series || old == nil {
+		return
+	}
+	until, _ := ical.ParseTime(old.Line("DTSTART").Value())
+	until.Clock = time.Unix(int64(last), 0).UTC()
+	until.Local = until.Local && old.floats()
+	master := old.Clone()
+	for l := range master.All("RRULE") {
+		parts := slices.DeleteFunc(strings.Split(keyword(l.Value()), ";"), func(part string) bool {
+			return part == "" || strings.HasPrefix(part, "UNTIL=") || strings.HasPrefix(part, "COUNT=")
+		})
+		l.SetValue(strings.Join(append(parts, "UNTIL="+until.String()), ";"))
+	}
+	if u.old.derive(last) == nil || old.Line("RDATE") != nil {
+		if rescheduled(old, u.old.newEvent(master)) { // the rule already ended earlier
+			master = old.Clone()
+		}
+	}
+	u.old.removeDates(master, "RDATE", func(id instance) bool { return id > last })
+	v.atLeast(versionOf(master)).write(master)
+	u.events[series] = master
+}
+
+// calendar returns the events with the zones that they use.
+func (u update) calendar() *ical.Component {
+	// A renamed organizer has two addresses, but an object may have only one.
+	organizer := organizerLine(u.message.cal)
+	address, _ := Address(organizer)
+	var events []*ical.Component
+	needed := make(map[string]bool)
+	for _, id := range slices.Sorted(maps.Keys(u.events)) {
+		c := u.events[id]
+		if have, _ := Address(c.Line("ORGANIZER")); have != address {
+			c.Remove("ORGANIZER")
+			copyParams(c.Add("ORGANIZER", organizer.Value()), organizer, "CN", "EMAIL")
+		}
+		for _, l := range c.Lines {
+			needed[ical.Text(l.Param("TZID"))] = true
+		}
+		events = append(events, c)
+	}
+	cal := &ical.Component{Name: "VCALENDAR", Lines: u.old.cal.Lines}
+	for _, zone := range slices.Concat(u.message.cal.Children, u.old.cal.Children) {
+		if name := zone.Line("TZID").Text(); zone.Name == "VTIMEZONE" && needed[name] {
+			needed[name] = false
+			cal.Children = append(cal.Children, zone)
+		}
+	}
+	cal.Children = append(cal.Children, events...)
+	return cal
+}

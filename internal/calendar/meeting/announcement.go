@@ -1,0 +1,76 @@
+package meeting
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/wire"
+)
+
+const noteVersion = 1
+
+// An Announcement is what has to be sent for one change in the outbox. It is the same on every node.
+type Announcement struct {
+	ID       string // random
+	Time     time.Time
+	Actor    covey.AccountID
+	Messages []itip.Message // see Service.Destination
+
+	people participants
+}
+
+// note returns the note for the outbox, or nil if nobody has to hear of the change.
+func (r *revision) note() ([]byte, error) {
+	messages, err := itip.Messages(r.Change)
+	if r.request.NoReply {
+		messages = slices.DeleteFunc(messages, func(m itip.Message) bool { return m.Method == itip.Reply })
+	}
+	if err != nil || len(messages) == 0 {
+		return nil, err
+	}
+	b := wire.AppendBytes([]byte{noteVersion}, rand.Text())
+	b = wire.AppendInt(b, r.Now.Unix())
+	return wire.AppendUint(b, uint64(cmp.Or(r.request.Actor.ID, r.request.Owner.ID))), nil
+}
+
+// Announcement reads a change in the owner's outbox.
+func (s *Service) Announcement(ctx context.Context, store *collection.Store, owner directory.Account, pending collection.Announcement) (*Announcement, error) {
+	r := wire.NewReader(pending.Note)
+	if r.Byte() != noteVersion {
+		r.Fail("unknown version of an announcement")
+	}
+	a := &Announcement{ID: r.String(), Time: time.Unix(r.Int(), 0).UTC(), Actor: covey.AccountID(r.Uint()), people: participants{}}
+	if err := r.End(); err != nil {
+		return nil, err
+	}
+	var versions [2]*ical.Component
+	for i, e := range []*collection.Entry{pending.Old, pending.New} {
+		if e == nil {
+			continue
+		}
+		o, err := store.ReadVersion(ctx, e)
+		if err != nil {
+			return nil, err
+		}
+		if versions[i], err = ical.Parse(o.Data); err != nil {
+			return nil, err
+		}
+		people, err := s.participantsFor(ctx, owner, o.Private, versions[i])
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(a.people, people)
+	}
+	var err error
+	a.Messages, err = itip.Messages(itip.Change{Old: versions[0], New: versions[1], Me: a.people.match(owner), Now: a.Time})
+	return a, err
+}

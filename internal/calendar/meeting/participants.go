@@ -1,0 +1,158 @@
+package meeting
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/wire"
+)
+
+const participantsVersion = 1
+
+// ErrGone means that the account that an address in a meeting stood for no longer exists.
+var ErrGone = covey.Errorf(covey.NotFound, "the participant's account has been removed")
+
+// A binding says whom a local address stood for when it was added to a meeting.
+type binding struct {
+	account covey.AccountID // 0 for a list or an unknown address
+
+	// since is the Unix time of the account's creation, because an ID may repeat after a restore.
+	// Without an account, it is the time of the addition.
+	since int64
+}
+
+func bindingOf(a directory.Account) binding { return binding{a.ID, a.Created.Unix()} }
+
+// participants is the private data of a meeting, by covey.Address.Key. It has no external addresses.
+type participants map[covey.Address]binding
+
+// match selects the addresses that stand for an account.
+func (p participants) match(a directory.Account) itip.Match {
+	return func(address covey.Address) bool { return p[address.Key()] == bindingOf(a) }
+}
+
+// addressesIn returns the attendees and the organizer of a calendar, which may be nil.
+func addressesIn(cal *ical.Component) []covey.Address {
+	if cal == nil {
+		return nil
+	}
+	organizer, ok := itip.OrganizerOf(cal)
+	if !ok {
+		return nil
+	}
+	return append(itip.Attendees(cal), organizer)
+}
+
+// encode returns the private data for one version of the meeting.
+func (p participants) encode(cal *ical.Component) []byte {
+	b := []byte{participantsVersion}
+	for _, address := range addressesIn(cal) {
+		key := address.Key()
+		if bound, ok := p[key]; ok {
+			b = wire.AppendBytes(wire.AppendBytes(b, key.Local), key.Domain)
+			b = wire.AppendInt(wire.AppendUint(b, uint64(bound.account)), bound.since)
+		}
+	}
+	return b
+}
+
+// decode adds the bindings in an object's private data. An imported object has none.
+func (p participants) decode(private []byte) error {
+	if len(private) == 0 {
+		return nil
+	}
+	r := wire.NewReader(private)
+	if r.Byte() != participantsVersion {
+		r.Fail("unknown version of a meeting's participants")
+	}
+	for r.Len() > 0 && r.Err() == nil {
+		address := covey.Address{Local: r.String(), Domain: r.String()}
+		p[address] = binding{covey.AccountID(r.Uint()), r.Int()}
+	}
+	return r.End()
+}
+
+// participantsFor returns the stored bindings, and binds the other addresses of the calendars as they are now.
+// An organizer's address that the author shares with others stands for the author.
+func (s *Service) participantsFor(ctx context.Context, author directory.Account, private []byte, cals ...*ical.Component) (participants, error) {
+	p := participants{}
+	if err := p.decode(private); err != nil {
+		return nil, err
+	}
+	for _, cal := range cals {
+		addresses := addressesIn(cal)
+		for _, address := range addresses {
+			if _, bound := p[address.Key()]; bound || !s.cfg.Directory.Local(address.Domain) {
+				continue
+			}
+			if len(p) > 2*(itip.MaxAttendees+1) { // of two versions
+				return nil, itip.ErrLimit
+			}
+			var claimant directory.Account
+			if organizer := addresses[len(addresses)-1]; address == organizer {
+				claimant = author
+			}
+			b, err := s.bind(ctx, address, claimant)
+			if err != nil {
+				return nil, err
+			}
+			p[address.Key()] = b
+		}
+	}
+	return p, nil
+}
+
+// bind looks up a local address. The claimant, unless it is zero, is preferred among its owners.
+func (s *Service) bind(ctx context.Context, address covey.Address, claimant directory.Account) (binding, error) {
+	accounts, err := s.accountsAt(ctx, address)
+	if len(accounts) == 1 {
+		return bindingOf(accounts[0]), nil
+	}
+	if len(accounts) > 1 && claimant.ID != 0 {
+		if owns, err := s.cfg.Directory.Owns(ctx, claimant.ID, address); owns || err != nil {
+			return bindingOf(claimant), err
+		}
+	}
+	return binding{since: s.cfg.Now().Unix()}, err
+}
+
+func (s *Service) accountsAt(ctx context.Context, address covey.Address) ([]directory.Account, error) {
+	accounts, err := s.cfg.Directory.Resolve(ctx, address)
+	if errors.Is(err, covey.NotFound) || errors.Is(err, covey.Denied) || errors.Is(err, covey.Limit) {
+		return nil, nil
+	}
+	return accounts, err
+}
+
+// Destination returns the address at which a recipient of an announcement gets mail today, or ErrGone.
+func (s *Service) Destination(ctx context.Context, a *Announcement, address covey.Address) (covey.Address, error) {
+	bound, ok := a.people[address.Key()]
+	if !ok {
+		return address, nil
+	}
+	if bound.account == 0 {
+		current, err := s.cfg.Directory.Lookup(ctx, address)
+		if err == nil && current.Created.After(time.Unix(bound.since, 0)) {
+			return address, ErrGone
+		}
+		return address, nil
+	}
+	// The address may have become a list, whose other members were never invited.
+	accounts, err := s.accountsAt(ctx, address)
+	if err != nil {
+		return address, err
+	}
+	if len(accounts) == 1 && bindingOf(accounts[0]) == bound {
+		return address, nil
+	}
+	renamed, err := s.cfg.Directory.ByID(ctx, bound.account)
+	if errors.Is(err, covey.NotFound) || err == nil && bindingOf(renamed) != bound {
+		return address, ErrGone
+	}
+	return renamed.Address, err
+}

@@ -1,0 +1,152 @@
+package meeting
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/calendar/itip"
+)
+
+// A Mail is a scheduling message that an account has received.
+type Mail struct {
+	Owner    directory.Account
+	Data     []byte    // the calendar part, in UTF-8
+	Received time.Time // an account created later is not the one that an address stood for
+}
+
+// A Sender is the verified origin of a Mail.
+type Sender struct {
+	From    covey.Address
+	Account covey.AccountID // who logged in to send it; if 0, the domain of From was authenticated
+}
+
+// An Outcome is what Receive did with a message.
+type Outcome string
+
+// The outcomes.
+const (
+	Applied    Outcome = "applied"
+	Unchanged  Outcome = "unchanged"  // repeated or outdated
+	NotFiled   Outcome = "not_filed"  // the meeting is not in the calendar, and does not enter it unasked
+	Unverified Outcome = "unverified" // the sender has no right to make the change
+)
+
+// Receive applies a message as far as its sender has the right. It sends nothing, and can be repeated.
+func (s *Service) Receive(ctx context.Context, store *collection.Store, m Mail, from Sender) (outcome Outcome, err error) {
+	author, err := s.authorOf(ctx, from)
+	if err == nil {
+		err = s.withArrival(ctx, store, m, author.account, func(a *arrival) (err error) {
+			outcome, err = s.receive(ctx, a, author)
+			if err == nil && outcome == Applied {
+				_ = store.Notify(ctx, a.message) // the calendar has the change, and a retry would find nothing to apply
+			}
+			return err
+		})
+	}
+	if errors.Is(err, itip.ErrSender) {
+		return Unverified, nil
+	}
+	return outcome, err
+}
+
+func (s *Service) receive(ctx context.Context, a *arrival, author author) (Outcome, error) {
+	if a.old == nil {
+		colleague := author.account.ID != 0 && directory.CalendarsOf(s.cfg.Directory).AreColleagues(author.account, a.Owner)
+		if !colleague || !a.invited || a.deletedSince() {
+			return NotFiled, nil
+		}
+	}
+	in := a.incoming(author.match(a))
+	if a.method == itip.Reply && author.account.ID != 0 {
+		listed, err := s.invites(ctx, a.old, a.people, author.account)
+		if err != nil {
+			return "", err
+		}
+		if listed {
+			in.Member = itip.PartOf(a.message, in.Sender).Address
+		}
+	}
+	applied, err := itip.Apply(a.old, in)
+	if err != nil || applied.Calendar == nil {
+		return Unchanged, err
+	}
+	return Applied, a.commit(ctx, applied)
+}
+
+// An author is the person behind a Sender.
+type author struct {
+	from      covey.Address
+	account   directory.Account // zero for mail from another server
+	submitter directory.Account // differs from account for a delegate
+}
+
+// authorOf returns itip.ErrSender if the account may not use the address.
+func (s *Service) authorOf(ctx context.Context, from Sender) (author, error) {
+	who := author{from: from.From}
+	if from.Account == 0 {
+		return who, nil
+	}
+	allowed, err := s.cfg.Directory.MaySendAs(ctx, from.Account, from.From)
+	if err != nil {
+		return who, err
+	}
+	if !allowed {
+		return who, itip.ErrSender
+	}
+	if who.submitter, err = s.cfg.Directory.ByID(ctx, from.Account); err != nil {
+		return who, err
+	}
+	who.account = who.submitter
+	owners, err := s.cfg.Directory.Owners(ctx, from.From)
+	if len(owners) == 1 { // those who share an alias do not speak for each other
+		who.account = owners[0]
+	}
+	return who, err
+}
+
+// match selects the participants for whom the author speaks. A local address needs a login, because a
+// signature does not tell one owner of an address from the next.
+func (who author) match(a *arrival) itip.Match {
+	imported := a.old != nil && len(a.stored.Private) == 0
+	return func(address covey.Address) bool {
+		bound, local := a.people[address.Key()]
+		isFrom := address.Key() == who.from.Key()
+		created := who.account.Created.Unix()
+		switch {
+		case !local:
+			return isFrom
+		case who.account.ID == 0, imported && created > a.stored.Modified().Unix():
+			return false
+		case bound.account == 0:
+			return isFrom && created <= bound.since
+		}
+		return bound == bindingOf(who.account) || bound == bindingOf(who.submitter)
+	}
+}
+
+// invites reports whether an account is an attendee, or a member of a local list that is one.
+func (s *Service) invites(ctx context.Context, cal *ical.Component, people participants, who directory.Account) (bool, error) {
+	attendees := itip.Attendees(cal)
+	if slices.ContainsFunc(attendees, people.match(who)) {
+		return true, nil
+	}
+	for _, address := range attendees {
+		if bound, local := people[address.Key()]; !local || bound.account != 0 {
+			continue
+		}
+		members, err := s.accountsAt(ctx, address)
+		if err != nil {
+			return false, err
+		}
+		if len(members) > 1 && slices.ContainsFunc(members, func(m directory.Account) bool { return m.ID == who.ID }) {
+			return true, nil
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,139 @@
+package meetingmail
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/internal/automail"
+	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/calendar/meeting"
+	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/internal/textclean"
+)
+
+// Limits of the readable text, in bytes. The calendar part has everything.
+const (
+	maxTitle       = 200
+	maxPlace       = 1000
+	maxDescription = 16 << 10
+)
+
+// describe returns the subject and the text for those whose mail client does not show calendars.
+func describe(lang *i18n.Language, m itip.Message) (subject, text string) {
+	event := mainEvent(m.Calendar)
+	subject = subjectOf(lang, m)
+	lines := []string{subject, ""}
+	add := func(label, value string) {
+		if value != "" {
+			lines = append(lines, label+": "+value)
+		}
+	}
+	add(lang.T("calendar::When"), timeOf(lang, event))
+	add(lang.T("calendar::Where"), textclean.Line(event.Line("LOCATION").Text(), maxPlace))
+	if event.Line("RRULE") != nil || event.Line("RDATE") != nil {
+		lines = append(lines, lang.T("This meeting repeats."))
+	}
+	if description := event.Line("DESCRIPTION").Text(); description != "" && m.Method == itip.Request {
+		lines = append(lines, "", textclean.Truncate(description, maxDescription))
+	}
+	return subject, strings.Join(lines, "\n")
+}
+
+// mainEvent returns the series, or else the first occurrence.
+func mainEvent(cal *ical.Component) *ical.Component {
+	var first *ical.Component
+	for c := range cal.Components("VEVENT", "VTODO") {
+		if c.Line("RECURRENCE-ID") == nil {
+			return c
+		}
+		first = cmp.Or(first, c)
+	}
+	return cmp.Or(first, cal)
+}
+
+func subjectOf(lang *i18n.Language, m itip.Message) string {
+	title := cmp.Or(textclean.Line(mainEvent(m.Calendar).Line("SUMMARY").Text(), maxTitle), lang.T("(no title)"))
+	switch {
+	case m.Method == itip.Cancel:
+		return lang.T("Canceled: {event}", title)
+	case m.Method == itip.Request && m.Update:
+		return lang.T("Updated invitation: {event}", title)
+	case m.Method == itip.Request:
+		return lang.T("Invitation: {event}", title)
+	case m.Answer == itip.Accepted:
+		return lang.T("Accepted: {event}", title)
+	case m.Answer == itip.Tentative:
+		return lang.T("Tentative: {event}", title)
+	case m.Answer == itip.Declined:
+		return lang.T("Declined: {event}", title)
+	}
+	return "Re: " + title
+}
+
+// timeOf returns the start and end in the event's own zones, because the recipients' are unknown.
+func timeOf(lang *i18n.Language, event *ical.Component) string {
+	startLine := cmp.Or(event.Line("DTSTART"), event.Line("RECURRENCE-ID"))
+	start, ok := ical.ParseTime(startLine.Value())
+	if !ok {
+		return ""
+	}
+	endLine := event.Line("DTEND")
+	end, ok := ical.ParseTime(endLine.Value())
+	if !ok {
+		days, rest := ical.ParseDuration(event.Line("DURATION").Value())
+		end, endLine = start, startLine
+		end.Clock = start.Clock.AddDate(0, 0, days).Add(rest)
+	}
+	if end.Date && end.Clock.After(start.Clock) { // it is exclusive
+		end.Clock = end.Clock.Add(-24 * time.Hour)
+	}
+	from, to := formatTime(lang, start, startLine), formatTime(lang, end, endLine)
+	if from == to {
+		return from
+	}
+	return from + " – " + to
+}
+
+func formatTime(lang *i18n.Language, t ical.Time, l *ical.Line) string {
+	if t.Date {
+		return lang.Date(t.Clock, "date::{weekday}, {day} {month} {year}")
+	}
+	text := lang.Date(t.Clock.UTC(), "date::{weekday}, {day} {month} {year}, {time}")
+	if !t.Local {
+		return text + " (UTC)"
+	}
+	if zone := textclean.Line(l.Param("TZID"), maxTitle); zone != "" {
+		return text + " (" + zone + ")"
+	}
+	return text
+}
+
+// failureNotice returns a notice without a date.
+func failureNotice(lang *i18n.Language, to covey.Address, change *meeting.Announcement, failures []failure) automail.Message {
+	lines := []string{lang.T("The calendar was changed, but these people were not told:"), ""}
+	for _, f := range failures {
+		reason := lang.Error(f.err, "The message could not be delivered.")
+		if errors.Is(f.err, covey.NotFound) {
+			reason = lang.T("The address does not exist, or now belongs to someone else.")
+		} else if errors.As(f.err, new(*delivery.AllowanceError)) {
+			reason = lang.T("The hourly sending limit was reached.")
+		}
+		lines = append(lines, f.to.String()+": "+reason)
+	}
+	// A reason such as a hold or a limit sounds as if the message were only delayed.
+	lines = append(lines, "", lang.T("The message will not be sent later. Please tell them yourself."))
+	return automail.Message{
+		Language: lang,
+		FromName: automail.System,
+		From:     "postmaster@" + to.Domain,
+		To:       to,
+		ID:       "<" + change.ID + "@" + to.Domain + ">",
+		Subject:  lang.T("Not sent: {subject}", subjectOf(lang, change.Messages[0])),
+		Body:     strings.Join(lines, "\n"),
+	}
+}

@@ -1,0 +1,48 @@
+package meetingmail
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/calendar/meeting"
+	"github.com/covey-mail/covey/internal/i18n"
+)
+
+func TestDescribe(t *testing.T) {
+	german, _ := i18n.Find("de")
+	for lines, want := range map[string]string{
+		"DTSTART;VALUE=DATE:20270301\nDTEND;VALUE=DATE:20270302\nLOCATION:A\\, B": "Wann: Montag, 1. März 2027\nWo: A, B",
+		"DTSTART;VALUE=DATE:20270301\nDURATION:P2D":                               "2027 – Dienstag, 2. März 2027",
+		"DTSTART;TZID=Europe/Berlin:20270301T100000\nDURATION:PT1H":               "11:00 (Europe/Berlin)",
+		"DTSTART:20270301T100000Z\nRRULE:FREQ=DAILY":                              "10:00 (UTC)\nDieser Termin wiederholt sich.",
+		"DTSTART:soon":      "Einladung: (kein Titel)",
+		`SUMMARY:a\nBcc: b`: "Einladung: a Bcc: b",
+	} {
+		cal, err := ical.Parse([]byte("BEGIN:VCALENDAR\nBEGIN:VEVENT\n" + lines + "\nEND:VEVENT\nEND:VCALENDAR\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, text := describe(german, itip.Message{Method: itip.Request, Calendar: cal}); !strings.Contains(text, want) {
+			t.Errorf("got %q, want %q in it", text, want)
+		}
+	}
+}
+
+func TestFailureNoticeIsFinal(t *testing.T) {
+	cal, err := ical.Parse([]byte("BEGIN:VCALENDAR\nBEGIN:VEVENT\nEND:VEVENT\nEND:VCALENDAR\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	english, _ := i18n.Find("en")
+	change := &meeting.Announcement{Messages: []itip.Message{{Method: itip.Request, Calendar: cal}}}
+	held := failure{covey.Address{Local: "eve", Domain: "example.net"}, covey.Errorf(covey.Limit, "on hold")}
+	notice := failureNotice(english, covey.Address{Local: "ann", Domain: "example.org"}, change, []failure{held})
+	for _, want := range []string{"eve@example.net: ", "will not be sent later"} {
+		if !strings.Contains(notice.Body, want) {
+			t.Errorf("got %q, want %q in it", notice.Body, want)
+		}
+	}
+}

@@ -52,27 +52,28 @@ func TestConventions(t *testing.T) {
 }
 
 // largeTypes has the ceiling of each type that exceeds maxMethods. Lower it when the type shrinks.
+// A function of the same package that takes such a type counts as one of its methods.
 var largeTypes = map[string]int{
 	// The recipes in docs/contributing.md add methods to these, so each has a few to spare.
-	"console.request":    210,
-	"console/api.Server": 152,
-	"directory.Service":  316,
+	"console.request":    227,
+	"console/api.Server": 156,
 
-	"cmd/covey/internal/model.world": 135,
+	"cmd/covey/internal/model.world": 165,
 	"delivery.Service":               103,
-	"directory.State":                172,
+	"directory.Service":              317,
+	"directory.State":                178,
 	"imapd.session":                  139,
-	"node.Node":                      214,
+	"node.Node":                      219,
 	"node/cluster.Links":             98,
-	"node/cluster.Member":            112,
+	"node/cluster.Member":            114,
 	"replica.group":                  102,
 	"replica.loop":                   91,
-	"storage.database":               165,
-	"storage.machine":                177,
+	"storage.database":               166,
+	"storage.machine":                190,
 	"storage.memory":                 110,
-	"storage.shard":                  87,
+	"storage.shard":                  89,
 	"submission.Session":             92,
-	"test/chaos.cluster":             96,
+	"test/chaos.cluster":             141,
 }
 
 // TestTypesAreSmall keeps subjects from collecting on one type.
@@ -80,11 +81,12 @@ func TestTypesAreSmall(t *testing.T) {
 	methods := make(map[string]int)
 	eachFunc(t, func(path string, fn *ast.FuncDecl) {
 		if fn.Recv == nil {
+			for name := range largeParams(path, fn) {
+				methods[name]++
+			}
 			return
 		}
-		receiver := strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*")
-		receiver, _, _ = strings.Cut(receiver, "[")
-		name := filepath.Dir(path) + "." + receiver
+		name := typeName(path, fn.Recv.List[0])
 		switch {
 		case !strings.HasPrefix(path, "node/control/forward_"):
 			methods[name]++
@@ -98,12 +100,49 @@ func TestTypesAreSmall(t *testing.T) {
 			limit = maxWebmailMethods
 		}
 		if n > limit {
-			t.Errorf("%s has %d methods, at most %d: give the new subject its own type", name, n, limit)
+			t.Errorf("%s has %d methods (with the functions that take it, if it is in largeTypes), at most %d: give the new subject its own type", name, n, limit)
 		}
 	}
 	for name := range largeTypes {
 		if methods[name] <= maxMethods {
 			t.Errorf("remove %s from largeTypes", name)
+		}
+	}
+}
+
+// typeName returns the type of a receiver or parameter in the file at path, in the form of largeTypes.
+func typeName(path string, field *ast.Field) string {
+	name := strings.TrimPrefix(types.ExprString(field.Type), "*")
+	name, _, _ = strings.Cut(name, "[")
+	return filepath.Dir(path) + "." + name
+}
+
+// largeParams returns the large types of its own package that a function takes.
+func largeParams(path string, fn *ast.FuncDecl) map[string]bool {
+	names := make(map[string]bool)
+	for _, field := range fn.Type.Params.List {
+		if name := typeName(path, field); largeTypes[name] > 0 {
+			names[name] = true
+		}
+	}
+	return names
+}
+
+func TestFunctionsCountTowardLargeTypes(t *testing.T) {
+	t.Parallel()
+	for params, want := range map[string]int{
+		"m *machine":                      1,
+		"ctx context.Context, m machine":  1,
+		"a *machine, n int, b *machine":   1,
+		"m *machine, s *shard":            2,
+		"m *other.machine, c *smallThing": 0,
+	} {
+		file, err := parser.ParseFile(token.NewFileSet(), "", "package p; func f("+params+")", 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := largeParams("storage/f.go", file.Decls[0].(*ast.FuncDecl)); len(got) != want {
+			t.Errorf("f(%s) counts toward %v, want %d types", params, got, want)
 		}
 	}
 }

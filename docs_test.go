@@ -136,15 +136,15 @@ func isPointerPage(t *testing.T, path string) bool {
 	return strings.HasPrefix(text, "Moved to ") && !strings.Contains(text, "\n")
 }
 
-// TestArchitectureListsEveryPackage compares the package tables with the tree. A row that names a
+// TestArchitectureListsEveryPackage compares the map of packages with the tree. A row that names a
 // missing directory is an error too, which TestDocsNameFilesThatExist sees only below the top level.
 func TestArchitectureListsEveryPackage(t *testing.T) {
 	const page = "docs/internals/architecture.md"
 	_, tables, _ := strings.Cut(strings.Join(proseLines(t, page), "\n"), "\n## Packages\n")
 	tables, _, _ = strings.Cut(tables, "\n## ")
-	seen := map[string]bool{".": true}
-	for _, firstCell := range regexp.MustCompile("(?m)^\\| `(.+?)` \\|").FindAllStringSubmatch(tables, -1) {
-		for dir := range strings.SplitSeq(firstCell[1], "`, `") {
+	seen := make(map[string]bool)
+	for _, cell := range regexp.MustCompile("(?m)^\\|[^|]+\\| `(.+?)` \\|").FindAllStringSubmatch(tables, -1) {
+		for dir := range strings.SplitSeq(cell[1], "`, `") {
 			if _, err := os.Stat(dir); err != nil {
 				t.Errorf("%s lists %s, which does not exist", page, dir)
 			} else if seen[dir] {
@@ -153,13 +153,15 @@ func TestArchitectureListsEveryPackage(t *testing.T) {
 			seen[dir] = true
 		}
 	}
-	testSupport := regexp.MustCompile(`^(bench|test|internal/testenv)/|test$`)
-	eachGoFile(t, func(path string) {
-		if dir := filepath.Dir(path); !seen[dir] && !testSupport.MatchString(dir) {
-			seen[dir] = true
-			t.Errorf("package %s needs a row under Packages in %s", dir, page)
+	for dir, height := range layers {
+		top, _, _ := strings.Cut(dir, "/")
+		if top == "internal" && height > 1 { // the row of internal covers only leaves
+			top = filepath.Dir(dir)
 		}
-	})
+		if dir != "." && !seen[dir] && !seen[top] {
+			t.Errorf("package %s needs a group under Packages in %s", dir, page)
+		}
+	}
 }
 
 // proseLines returns the lines of a Markdown file, with fenced code blocks blanked out.

@@ -7,19 +7,22 @@ VERSION := $(shell git describe --abbrev=12 --tags --always --dirty 2>/dev/null 
 FUZZTIME ?= 5s
 ROUNDS ?= 20
 
+# .ci/run sets this to .ci/record, which notes how to repeat a failed command.
+RECORD ?=
+
 .PHONY: build test race race-servers race-core race-compile check apidiff govulncheck fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests ci-scenarios scenarios scenarios-long browsers pods pods-long chart cover model faulty-imports containers packages release powercut chaos outgrow mutants nightly
 
 build:
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o . ./cmd/covey ./cmd/covey-deliver ./cmd/covey-paper-agent
 
 test:
-	go test ./...
+	$(RECORD) go test ./...
 
 # Only the race detector needs cgo. -race also turns on pointer checks, which are very slow
 # in SQLite (C translated to Go), so they are off there. Do not add -race=false for it: the
 # linker may then pick its uninstrumented copy of sync.Map, which causes false reports.
 RACE_FLAGS = -race -gcflags='modernc.org/...=-d=checkptr=0'
-RACE = CGO_ENABLED=1 LONG_TESTS=1 go test $(RACE_FLAGS) -short -parallel 2 -timeout 20m
+RACE = $(RECORD) CGO_ENABLED=1 LONG_TESTS=1 go test $(RACE_FLAGS) -short -parallel 2 -timeout 20m
 race:
 	$(RACE) ./...
 
@@ -43,7 +46,7 @@ check: apidiff
 	go mod tidy -diff
 	go vet ./...
 	go tool staticcheck ./...
-	go test -count=1 .
+	$(RECORD) go test -count=1 .
 
 # Fails if the Go API is incompatible with that of the last release.
 RELEASED ?= 3bd9d02
@@ -58,7 +61,7 @@ fuzz:
 	.ci/fuzz $(FUZZTIME)
 
 bench:
-	go test -run '^$$' -bench . -benchmem ./...
+	$(RECORD) go test -run '^$$' -bench=. -benchmem ./...
 
 # Beside Postfix's smtp-sink and Dovecot, on this machine. For a look:
 # make bench-peers PEERS='-rounds 1 -duration 2s -readers 256'
@@ -87,31 +90,31 @@ LONG_CALL = servertest[.](TakesLong|Quick)[(]
 LONG_FILES = $(shell grep -rlE --include='*_test.go' '$(LONG_CALL)' .)
 long-tests:
 	names=$$(awk -F '[ (]' '/^func / { name = $$2 } /$(LONG_CALL)/ { print name }' $(LONG_FILES) | sort -u | paste -sd '|'); \
-	LONG_TESTS=1 go test -count=1 -timeout 20m -run "^($$names)$$" $(sort $(dir $(LONG_FILES)))
+	$(RECORD) LONG_TESTS=1 go test -count=1 -timeout 20m -run "^($$names)$$" $(sort $(dir $(LONG_FILES)))
 
 # The real binary with real clients, browsers and MTAs, and the in-process cluster
 # tests that are too long for go test ./... The pods run alone, because they take priority for the CPU.
 scenarios: pods ci-scenarios
 
 ci-scenarios: long-tests
-	COVEY_SCENARIOS=1 go test -count=1 -timeout 20m $$(go list ./test/... | grep -v /test/pods)
-	go test -count=1 -timeout 20m ./node/nodetest -long-only
+	$(RECORD) COVEY_SCENARIOS=1 go test -count=1 -timeout 20m $$(go list ./test/... | grep -v /test/pods)
+	$(RECORD) go test -count=1 -timeout 20m ./node/nodetest -long-only
 
 # All cluster tests with more rounds and with latency assertions, which need an idle
 # machine; then every package outside test/ that has tests behind COVEY_SCENARIOS.
 SCENARIO_PACKAGES = $(sort $(dir $(shell grep -rl --include='*_test.go' COVEY_SCENARIOS . | grep -v '^./test/')))
 scenarios-long:
-	go test -count=1 -timeout 40m ./node/nodetest -nightly -parallel 3
-	COVEY_SCENARIOS=1 go test -count=1 -p 1 -timeout 30m $(SCENARIO_PACKAGES)
+	$(RECORD) go test -count=1 -timeout 40m ./node/nodetest -nightly -parallel 3
+	$(RECORD) COVEY_SCENARIOS=1 go test -count=1 -p 1 -timeout 30m $(SCENARIO_PACKAGES)
 
 # The editor's tests in Firefox and WebKitGTK, with the system clipboard. make scenarios runs them in Chromium.
 browsers:
-	COVEY_SCENARIOS=1 xvfb-run -a go test -count=1 ./test/webmail -run '^TestEditor$$' -browsers firefox,webkit
+	$(RECORD) COVEY_SCENARIOS=1 xvfb-run -a go test -count=1 ./test/webmail -run '^TestEditor$$' -browsers firefox,webkit
 
 # Needs root: the Helm chart's pods as processes, which make scenarios also runs.
 # PODS='-pods.logs /tmp/pods' keeps their logs.
 pods:
-	COVEY_SCENARIOS=1 go test -count=1 -timeout 30m -v ./test/pods $(PODS)
+	$(RECORD) COVEY_SCENARIOS=1 go test -count=1 -timeout 30m -v ./test/pods $(PODS)
 
 # The same, with DNS answers that are stale for 30 s, as in Kubernetes.
 pods-long:
@@ -121,7 +124,7 @@ pods-long:
 chart:
 	go -C deploy/helm mod tidy -diff
 	go -C deploy/helm vet ./...
-	go -C deploy/helm test -count=1 ./...
+	$(RECORD) go -C deploy/helm test -count=1 ./...
 
 # Statement coverage of all of TIERS together, in cover.out. To read it:
 # go tool cover -html cover.out
@@ -133,13 +136,13 @@ cover:
 # seeds or two hours. MODEL='-model.seed 5001' starts elsewhere.
 SEEDS ?= 2000
 model:
-	go test -count=1 -timeout 0 ./cmd/covey -run '^TestModel$$' -model.seeds $(SEEDS) -model.for 2h $(MODEL)
+	$(RECORD) go test -count=1 -timeout 0 ./cmd/covey -run '^TestModel$$' -model.seeds $(SEEDS) -model.for 2h $(MODEL)
 
 # Imports from Dovecot through a proxy that spoils its replies at random.
 # IMPORT='-import.seed 501' starts elsewhere.
 IMPORT_SEEDS ?= 500
 faulty-imports:
-	COVEY_SCENARIOS=1 go test -count=1 -timeout 1h ./test/scenarios -run '^TestImportThroughFaultyProxy$$' -import.seeds $(IMPORT_SEEDS) $(IMPORT)
+	$(RECORD) COVEY_SCENARIOS=1 go test -count=1 -timeout 1h ./test/scenarios -run '^TestImportThroughFaultyProxy$$' -import.seeds $(IMPORT_SEEDS) $(IMPORT)
 
 # tar.gz, .deb and .rpm into DIST. The packager is a module of its own, deploy/package.
 ARCHES ?= amd64 arm64
@@ -154,11 +157,11 @@ release:
 # Needs a Docker engine and root: follows docs/guides/containers.md in the compose cluster. The image
 # is built in one that test/containers/builder.sh creates.
 containers:
-	COVEY_CONTAINERS=1 go test -count=1 -timeout 60m -run TestCompose -v ./test/containers
+	$(RECORD) COVEY_CONTAINERS=1 go test -count=1 -timeout 60m -run TestCompose -v ./test/containers
 
 # Needs root: loop-mounted ext4, shut down without a log flush.
 powercut:
-	COVEY_POWERCUT_ROUNDS=$(ROUNDS) go test -count=1 -timeout 0 -run 'TestPowerCut|TestDiskFilled' -v ./test/powercut
+	$(RECORD) COVEY_POWERCUT_ROUNDS=$(ROUNDS) go test -count=1 -timeout 0 -run 'TestPowerCut|TestDiskFilled' -v ./test/powercut
 
 # Needs root: injects faults into three nodes and then into a pair, for six minutes in all, or
 # for HOURS. An interrupted long run resumes from chaos.json and chaos-pair.json.
@@ -194,5 +197,6 @@ mutate:
 # Runs every step even if one fails. Fuzzing comes last because it takes hours.
 NIGHTLY_FUZZTIME ?= 10m
 nightly:
-	$(MAKE) -k build test check chart race scenarios scenarios-long browsers pods-long model faulty-imports bench-rows-short powercut chaos outgrow bench fuzz \
-		ROUNDS=200 CHAOS='-for 30m' FUZZTIME=$(NIGHTLY_FUZZTIME)
+	failed=0; for target in build test check chart race scenarios scenarios-long browsers pods-long model faulty-imports bench-rows-short powercut chaos outgrow bench fuzz; do \
+		$(RECORD) $(MAKE) -k $$target ROUNDS=200 CHAOS='-for 30m' FUZZTIME=$(NIGHTLY_FUZZTIME) || failed=1; \
+	done; exit $$failed

@@ -14,6 +14,7 @@ var expectedChange = regexp.MustCompile(`(/directory\.Level|\.(Format)?Version):
 
 // incompatibleChanges returns one line per change. It modifies the types of both arguments.
 func incompatibleChanges(released, current api) []string {
+	released = released.exposed()
 	lines := compare(released, current)
 	if len(lines) > 0 {
 		return lines

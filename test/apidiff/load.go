@@ -12,10 +12,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 )
 
-// An api is the importable packages of a module, by import path.
+// An api is the packages of a module, including internal ones but not commands, by import path.
 type api map[string]*types.Package
 
 // A listedPackage is part of the output of go list.
@@ -26,12 +25,8 @@ type listedPackage struct {
 	DepOnly               bool
 }
 
-func (p *listedPackage) internal() bool {
-	return strings.Contains(p.ImportPath+"/", "/internal/")
-}
-
-func (p *listedPackage) importable() bool {
-	return !p.DepOnly && !p.internal() && p.Name != "main" && len(p.GoFiles) > 0
+func (p *listedPackage) library() bool {
+	return !p.DepOnly && p.Name != "main" && len(p.GoFiles) > 0
 }
 
 // load returns the API of the module in dir. It type-checks only declarations, which takes seconds
@@ -44,7 +39,7 @@ func load(dir string) (api, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the packages in %s: %w", dir, err)
 	}
-	importable := make(api)
+	libraries := make(api)
 	c := checker{fset: token.NewFileSet(), checked: make(map[string]*types.Package)}
 	decoder := json.NewDecoder(bytes.NewReader(out))
 	for decoder.More() { // dependencies come first
@@ -57,14 +52,14 @@ func load(dir string) (api, error) {
 			return nil, err
 		}
 		c.checked[p.ImportPath] = pkg
-		if p.importable() {
-			importable[p.ImportPath] = pkg
+		if p.library() {
+			libraries[p.ImportPath] = pkg
 		}
 	}
-	if len(importable) == 0 {
-		return nil, fmt.Errorf("no importable packages in %s", dir)
+	if len(libraries) == 0 {
+		return nil, fmt.Errorf("no packages in %s", dir)
 	}
-	return importable, nil
+	return libraries, nil
 }
 
 type checker struct {

@@ -3,8 +3,8 @@
 //	go run ./test/apidiff RELEASED CURRENT
 //
 // It uses golang.org/x/exp/apidiff. Unlike that module's command, it compiles neither tree, and it
-// follows a released type that has become an alias. An internal type that appears in a signature but
-// has no exported alias is compared by name only.
+// compares the members of the internal types that exported declarations lead to, even if their
+// package has moved.
 package main
 
 import (
@@ -36,6 +36,6 @@ func run(dirs []string) error {
 	if changes := incompatibleChanges(released, current); len(changes) > 0 {
 		return fmt.Errorf("incompatible changes:\n%s", strings.Join(changes, "\n"))
 	}
-	fmt.Printf("apidiff: all %d released packages are compatible\n", len(released))
+	fmt.Println("apidiff: all released packages are compatible")
 	return nil
 }

@@ -1,5 +1,5 @@
 // Package meetingmail connects calendars and mail on the leader of each shard. Its work is stored in the
-// shard, so a new leader continues it. internal/calendar/meeting/DESIGN.md has the design.
+// shard, so a new leader continues it. internal/calendar/DESIGN.md has the design.
 package meetingmail
 
 import (

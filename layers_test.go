@@ -31,6 +31,7 @@ var layers = map[string]int{
 	"replica":                     3,
 	"directory":                   4,
 	"mailbox":                     4,
+	"internal/service/walk":       4,
 	"logon":                       5,
 	"delivery":                    5,
 	"rules":                       3,

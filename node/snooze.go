@@ -3,18 +3,18 @@ package node
 import (
 	"context"
 	"errors"
-	"maps"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/service/walk"
 )
 
 const (
 	wakeInterval   = time.Second      // how often the shards that this node leads are checked for due snoozes
-	wakeTimeout    = 10 * time.Second // per account, because the others wait behind it
+	wakeTimeout    = 10 * time.Second // per account
 	wakeRetryDelay = time.Minute      // after an error that a new leader or a retry would not fix
 )
 
@@ -22,13 +22,12 @@ const (
 // the shards, so another node can take over at any time.
 type waker struct {
 	n                  *Node
-	postponed          map[covey.AccountID]time.Time // when to retry
 	returned, failures prometheus.Counter
 }
 
 func (n *Node) newWaker() *waker {
 	w := &waker{
-		n: n, postponed: map[covey.AccountID]time.Time{},
+		n: n,
 		returned: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "covey_snooze_returned_total", Help: "Snoozed messages that this node, as a shard's leader, returned to the Inbox.",
 		}),
@@ -41,49 +40,46 @@ func (n *Node) newWaker() *waker {
 }
 
 func (w *waker) run(ctx context.Context) {
-	for range ctxtime.Every(ctx, wakeInterval) {
-		maps.DeleteFunc(w.postponed, func(_ covey.AccountID, until time.Time) bool { return time.Now().After(until) })
-		for _, shard := range w.n.ledShards() {
-			w.wakeShard(ctx, shard)
-		}
-	}
+	walk.New(walk.Config{
+		Led: w.n.ledShards, Find: w.find, Work: w.work, Timeout: wakeTimeout, Backoff: w.backoff, Now: time.Now,
+	}).Run(ctx, ctxtime.Tick(ctx, wakeInterval))
 }
 
-func (w *waker) wakeShard(ctx context.Context, shard covey.ShardID) {
+func (w *waker) find(shard covey.ShardID, _ covey.AccountID) (page walk.Page, err error) {
 	r, err := w.n.engine.shards.Local(shard)
 	if err != nil {
-		return // the replica has just been removed
+		return page, nil // the replica has just been removed
 	}
 	due, err := r.SnoozesDue(time.Now())
-	if err != nil {
-		return // the shard has stopped, which is reported elsewhere
-	}
 	for _, id := range due {
-		if _, wait := w.postponed[id]; wait {
-			continue
+		page.Add(id, 0)
+	}
+	return page, err
+}
+
+func (w *waker) work(k walk.Key) walk.Attempt {
+	return func(ctx context.Context) error {
+		e := &w.n.engine
+		if a, err := e.directory.ByID(ctx, k.Account); err == nil && a.Migrating { // its UIDs are still assigned by the old server
+			return walk.ErrPostponed
 		}
-		err := w.wakeAccount(ctx, shard, id)
-		if err == nil || errors.Is(err, covey.Conflict) || ctx.Err() != nil { // Conflict: the user was faster
-			continue
+		moved, err := e.mailboxes.Account(k.Account, k.Shard, 0).Wake(ctx, time.Now())
+		w.returned.Add(float64(moved))
+		if errors.Is(err, covey.Conflict) { // the user was faster
+			return nil
 		}
-		w.failures.Inc()
-		if errors.Is(err, covey.Unavailable) || errors.Is(err, covey.Unknown) {
-			return // the other accounts would wait for the shard too
-		}
-		w.postponed[id] = time.Now().Add(wakeRetryDelay)
-		w.n.log.Warn("cannot return snoozed messages to the Inbox; will retry", "shard", uint32(shard), "account", uint64(id), "err", err)
+		return err
 	}
 }
 
-func (w *waker) wakeAccount(ctx context.Context, shard covey.ShardID, id covey.AccountID) error {
-	ctx, cancel := context.WithTimeout(ctx, wakeTimeout)
-	defer cancel()
-	e := &w.n.engine
-	if a, err := e.directory.ByID(ctx, id); err == nil && a.Migrating { // its UIDs are still assigned by the old server
-		w.postponed[id] = time.Now().Add(wakeRetryDelay)
-		return nil
+func (w *waker) backoff(k walk.Key, err error, _ int) time.Duration {
+	if errors.Is(err, walk.ErrPostponed) {
+		return wakeRetryDelay
 	}
-	moved, err := e.mailboxes.Account(id, shard, 0).Wake(ctx, time.Now())
-	w.returned.Add(float64(moved))
-	return err
+	w.failures.Inc()
+	if errors.Is(err, covey.Unavailable) || errors.Is(err, covey.Unknown) {
+		return 0
+	}
+	w.n.log.Warn("cannot return snoozed messages to the Inbox; will retry", "shard", uint32(k.Shard), "account", uint64(k.Account), "err", err)
+	return wakeRetryDelay
 }

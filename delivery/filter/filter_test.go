@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/service/walk"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/rules"
 	"github.com/covey-mail/covey/storage"
@@ -129,11 +130,23 @@ func replier(h *house) *Replier {
 	})
 }
 
+// pass runs a Replier once on shard 1, and returns its last error.
+func (h *house) pass(p *Replier) (last error) {
+	p.Lead(1, 1)
+	cfg := p.walkConfig()
+	cfg.Backoff = func(_ walk.Key, err error, _ int) time.Duration {
+		last = err
+		return 0
+	}
+	walk.New(cfg).Once(h.t.Context())
+	return last
+}
+
 // replies has a Replier send what is owed, and returns who got a reply so far: on other servers,
 // and in bob's Inbox.
 func (h *house) replies(p *Replier) (all []string) {
 	h.t.Helper()
-	if err := p.processShard(h.t.Context(), 1); err != nil {
+	if err := h.pass(p); err != nil {
 		h.t.Error(err)
 	}
 	r, err := h.c.Local(1)
@@ -234,7 +247,7 @@ func TestReplyOnce(t *testing.T) {
 		}
 		return nil
 	})
-	if err := first.processShard(t.Context(), 1); !errors.Is(err, covey.Unavailable) {
+	if err := h.pass(first); !errors.Is(err, covey.Unavailable) {
 		t.Errorf("error %v", err)
 	}
 	h.c.Fail(nil)
@@ -262,7 +275,7 @@ func TestShardAwayHoldsUpNobodyElse(t *testing.T) {
 	h.wants(nil, rules.Vacation{On: true, Text: "Away."})
 	p := replier(h)
 	h.replies(p) // so that bob has an Inbox to look into
-	for i := range maxPerTick + batchSize/2 {
+	for i := range 1050 {
 		name := fmt.Sprintf("a%04d", i) // before carol
 		h.people[name] = []directory.Account{{ID: covey.AccountID(100 + i), Shard: 2, Address: covey.Address{Local: name, Domain: "example.org"}}}
 		h.comes(name+"@example.org", hello)

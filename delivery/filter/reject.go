@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/fixedtext"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/rawheader"
 	"github.com/covey-mail/covey/internal/textclean"
@@ -135,8 +136,11 @@ func identifyingFields(header []byte) string {
 // processRejection sends a pending notice of a rejection and deletes its record. The notice stays pending
 // after any error, unless one of the accounts no longer exists.
 func (p *Replier) processRejection(ctx context.Context, id covey.ShardID, pending storage.Owed) error {
-	key := cursor{pending.Account, pending.Key}
-	if p.cfg.Now().Before(p.postponed[key]) {
+	key := recordID{pending.Account, pending.Key}
+	p.mu.Lock()
+	_, waits := p.postponed[key]
+	p.mu.Unlock()
+	if waits {
 		return nil
 	}
 	n, err := decodeRejection(pending.Value)
@@ -149,10 +153,13 @@ func (p *Replier) processRejection(ctx context.Context, id covey.ShardID, pendin
 	case errors.Is(err, covey.NotFound):
 		log.Warn("rejection notice dropped", "err", err)
 	case err != nil:
+		p.mu.Lock()
 		p.postponed[key] = p.cfg.Now().Add(retryDelay)
+		p.mu.Unlock()
+		job.Fail(ctx, err)
 		log.Warn("rejection notice delayed", "err", err)
 		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, covey.Unknown) {
-			return err // more timeouts would hold up the other shards
+			return err // an account that times out belongs in the queue of retries
 		}
 		return nil
 	default:

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"maps"
 	netmail "net/mail"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,6 +24,7 @@ import (
 	"github.com/covey-mail/covey/internal/charset"
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/service/walk"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/outbound/mx"
 	"github.com/covey-mail/covey/rules"
@@ -32,11 +32,10 @@ import (
 )
 
 const (
-	batchSize   = 100              // pending replies read at a time
-	maxPerTick  = 1000             // replies processed per shard per tick; the next tick continues from there
-	maxHeader   = 64 << 10         // bytes of a header that are examined
-	retryDelay  = 30 * time.Second // wait after a shard fails to send or accept a reply
-	sendTimeout = 5 * time.Second  // per reply, because the others wait behind it
+	maxHeader      = 64 << 10         // bytes of a header that are examined
+	retryDelay     = 30 * time.Second // wait after a reply could not be sent
+	sendTimeout    = 5 * time.Second  // per reply, because the account's others wait behind it
+	accountTimeout = time.Minute
 )
 
 // Directory looks up users for a Replier. It is implemented by *directory.Service.
@@ -48,6 +47,7 @@ type Directory interface {
 }
 
 // ReplierConfig holds the dependencies of a Replier. The first five fields are required.
+// They are used concurrently for different accounts.
 type ReplierConfig struct {
 	Local     func(covey.ShardID) (storage.Reader, error) // returns this node's replica of a shard
 	Mailboxes *mailbox.Service
@@ -76,18 +76,15 @@ type Replier struct {
 	cfg  ReplierConfig
 	sent prometheus.Counter
 
-	mu  sync.Mutex // guards led
-	led map[covey.ShardID]bool
+	led  walk.Led
+	owed walk.Owed
 
-	// Used only by Run.
-	paused      map[covey.ShardID]time.Time // when to retry shards whose replies could not be sent
+	mu          sync.Mutex                  // guards the fields below
 	unreachable map[covey.ShardID]time.Time // when to retry shards that did not accept a reply
-	cursors     map[covey.ShardID]cursor    // where the last tick stopped
-	postponed   map[cursor]time.Time        // when to retry rejection notices
+	postponed   map[recordID]time.Time      // when to retry rejection notices
 }
 
-// A cursor is a position in a shard's pending replies.
-type cursor struct {
+type recordID struct {
 	account covey.AccountID
 	key     string
 }
@@ -109,10 +106,9 @@ func NewReplier(cfg ReplierConfig) *Replier {
 	}
 	cfg.Logger = cfg.Logger.With("component", "vacation")
 	return &Replier{
-		cfg: cfg, led: make(map[covey.ShardID]bool),
-		paused: make(map[covey.ShardID]time.Time), unreachable: make(map[covey.ShardID]time.Time), cursors: make(map[covey.ShardID]cursor),
-		postponed: make(map[cursor]time.Time),
-		sent:      prometheus.NewCounter(prometheus.CounterOpts{Name: "covey_vacation_replies_total", Help: "Vacation replies sent by this node."}),
+		cfg: cfg, owed: walk.Owed{Local: cfg.Local, Match: isReply},
+		unreachable: make(map[covey.ShardID]time.Time), postponed: make(map[recordID]time.Time),
+		sent: prometheus.NewCounter(prometheus.CounterOpts{Name: "covey_vacation_replies_total", Help: "Vacation replies sent by this node."}),
 	}
 }
 
@@ -121,74 +117,52 @@ func (p *Replier) Collectors() []prometheus.Collector { return []prometheus.Coll
 
 // Lead records whether this node leads a shard. A term of 0 means that it does not. Lead never
 // blocks.
-func (p *Replier) Lead(id covey.ShardID, term uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if term > 0 {
-		p.led[id] = true
-	} else {
-		delete(p.led, id)
-	}
-}
+func (p *Replier) Lead(id covey.ShardID, term uint64) { p.led.Set(id, term) }
 
 // Run sends pending replies on each tick until ctx is done. A shard without pending replies costs
 // one lookup in an empty index.
 func (p *Replier) Run(ctx context.Context, tick <-chan time.Time) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
-		p.mu.Lock()
-		led := slices.Sorted(maps.Keys(p.led))
-		p.mu.Unlock()
-		maps.DeleteFunc(p.postponed, func(_ cursor, until time.Time) bool { return !p.cfg.Now().Before(until) })
-		for _, id := range led {
-			if p.cfg.Now().Before(p.paused[id]) {
-				continue
-			}
-			delete(p.paused, id)
-			if err := p.processShard(ctx, id); err != nil && ctx.Err() == nil {
-				p.paused[id] = p.cfg.Now().Add(retryDelay)
-				p.cfg.Logger.Warn("vacation replies delayed", "shard", uint32(id), "err", err)
-			}
-		}
+	walk.New(p.walkConfig()).Run(ctx, tick)
+}
+
+func (p *Replier) walkConfig() walk.Config {
+	return walk.Config{
+		Led: p.startPass, Find: p.owed.Find, Work: p.work, Timeout: accountTimeout, Now: p.cfg.Now,
+		Backoff: func(k walk.Key, err error, _ int) time.Duration {
+			p.cfg.Logger.Warn("vacation replies delayed", "shard", uint32(k.Shard), "account", uint64(k.Account), "err", err)
+			return retryDelay
+		},
 	}
 }
 
-// processShard sends a shard's pending replies, skipping those to unreachable shards. It returns
-// the last retryable error.
-func (p *Replier) processShard(ctx context.Context, id covey.ShardID) (last error) {
-	r, err := p.cfg.Local(id)
-	if err != nil {
-		return nil // another node leads it now
-	}
-	for n := 0; n < maxPerTick && last == nil; n += batchSize {
-		list, err := r.Owed(p.cursors[id].account, p.cursors[id].key, batchSize)
-		if err != nil {
-			return err
-		}
-		for _, pending := range list {
-			if err := p.process(ctx, id, r, pending); err != nil && !errors.Is(err, errUnreachable) {
+// isReply leaves out the records of meetings, which have their own workers.
+func isReply(key string) bool {
+	return key != storage.OutboxMarker && !strings.HasPrefix(key, imip.KeyPrefix)
+}
+
+// startPass releases the rejection notices that are due, and returns the led shards.
+func (p *Replier) startPass() []covey.ShardID {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.postponed, func(_ recordID, until time.Time) bool { return !p.cfg.Now().Before(until) })
+	return p.led.List()
+}
+
+// work sends an account's pending replies, skipping those to unreachable shards.
+func (p *Replier) work(k walk.Key) walk.Attempt {
+	return func(ctx context.Context) (last error) {
+		err := p.owed.Each(ctx, k, func(r storage.Reader, pending storage.Owed) error {
+			if err := p.process(ctx, k.Shard, r, pending); err != nil && !errors.Is(err, errUnreachable) {
 				last = err
 			}
-		}
-		if len(list) < batchSize {
-			delete(p.cursors, id) // start from the beginning next time
-			break
-		}
-		end := &list[len(list)-1]
-		p.cursors[id] = cursor{end.Account, end.Key}
+			return nil // replies do not depend on each other
+		})
+		return cmp.Or(err, last)
 	}
-	return last
 }
 
 // process sends a pending reply if the message qualifies for one, and marks it as done.
 func (p *Replier) process(ctx context.Context, id covey.ShardID, r storage.Reader, pending storage.Owed) error {
-	if pending.Key == storage.OutboxMarker || strings.HasPrefix(pending.Key, imip.KeyPrefix) { // meetings have their own worker
-		return nil
-	}
 	if pending.Value[0] == pendingRejection {
 		return p.processRejection(ctx, id, pending)
 	}
@@ -253,7 +227,10 @@ func (p *Replier) reply(ctx context.Context, id covey.ShardID, r storage.Reader,
 	if len(list) == 1 {
 		dest = list[0].Shard
 	}
-	if p.cfg.Now().Before(p.unreachable[dest]) {
+	p.mu.Lock()
+	retryAt := p.unreachable[dest]
+	p.mu.Unlock()
+	if p.cfg.Now().Before(retryAt) {
 		return false, errUnreachable
 	}
 	account, key, err := p.replyOwner(ctx, r, pending)
@@ -367,7 +344,9 @@ func (p *Replier) send(ctx context.Context, autoReply delivery.Answer, id, dest 
 	if err == nil || !retryable(err) || dest == id {
 		return err
 	}
+	p.mu.Lock()
 	p.unreachable[dest] = p.cfg.Now().Add(retryDelay)
+	p.mu.Unlock()
 	p.cfg.Logger.Warn("vacation replies delayed: shard is unreachable", "shard", uint32(dest), "err", err)
 	return errUnreachable
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/service/walk"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -22,7 +24,7 @@ const announceTimeout = 2 * time.Minute
 // An outbox sends the pending changes of one account.
 type outbox struct {
 	*Sender
-	owner
+	walk.Key
 	log   *slog.Logger
 	store *collection.Store
 
@@ -43,11 +45,11 @@ type mailCopy struct {
 	to covey.Address
 }
 
-func (s *Sender) newOutbox(o owner) *outbox {
+func (s *Sender) newOutbox(o walk.Key) *outbox {
 	return &outbox{
-		Sender: s, owner: o, progress: map[string]*progress{},
-		log:   s.cfg.Logger.With("shard", uint32(o.shard), "account", uint64(o.account)),
-		store: s.cfg.Collections.Open(mailbox.Objects{Account: s.cfg.Mailboxes.Account(o.account, o.shard, 0)}),
+		Sender: s, Key: o, progress: map[string]*progress{},
+		log:   s.cfg.Logger.With("shard", uint32(o.Shard), "account", uint64(o.Account)),
+		store: s.cfg.Collections.Open(mailbox.Objects{Account: s.cfg.Mailboxes.Account(o.Account, o.Shard, 0)}),
 	}
 }
 
@@ -65,6 +67,9 @@ func (o *outbox) send(ctx context.Context) error {
 		}
 	}
 	for _, cause := range waiting {
+		if errors.Is(cause, directory.ErrMigrating) {
+			return fmt.Errorf("%w: %w", walk.ErrPostponed, cause)
+		}
 		return cause
 	}
 	return nil
@@ -85,13 +90,13 @@ func (o *outbox) pending(ctx context.Context) ([]collection.Announcement, error)
 func (o *outbox) announce(ctx context.Context, pending collection.Announcement, waiting map[covey.Address]error) error {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	user, err := o.cfg.Directory.ByID(ctx, o.account)
+	user, err := o.cfg.Directory.ByID(ctx, o.Account)
 	switch {
 	case errors.Is(err, covey.NotFound):
 		return o.discard(ctx, pending, err)
 	case err != nil:
 		return err
-	case user.Shard != o.shard:
+	case user.Shard != o.Shard:
 		return covey.Errorf(covey.Unavailable, "the account belongs to shard %d", user.Shard)
 	}
 	change, err := o.cfg.Meetings.Announcement(ctx, o.store, user, pending)

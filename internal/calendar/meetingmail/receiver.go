@@ -3,7 +3,6 @@ package meetingmail
 import (
 	"context"
 	"errors"
-	"maps"
 	"strings"
 	"time"
 
@@ -16,13 +15,13 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/imip"
 	"github.com/covey-mail/covey/internal/calendar/meeting"
 	"github.com/covey-mail/covey/internal/memory"
-	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/internal/service/walk"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
 
 const (
-	shardTurn         = 10 * time.Second // after this, the other shards are served
+	receiveTimeout    = 10 * time.Second // per message
 	receiveRetryDelay = 5 * time.Second
 )
 
@@ -34,11 +33,10 @@ const (
 
 // A Receiver applies delivered scheduling messages to calendars, each account's in order of arrival.
 type Receiver struct {
-	cfg       Config
-	led       func() map[covey.ShardID]bool
-	memory    *memory.Budget
-	received  *prometheus.CounterVec
-	postponed map[owner]time.Time // used only by Run
+	cfg      Config
+	led      *walk.Led
+	memory   *memory.Budget
+	received *prometheus.CounterVec
 }
 
 // NewReceiver returns a Receiver with the dependencies and the shards of a Sender.
@@ -48,7 +46,7 @@ func NewReceiver(s *Sender, budget *memory.Budget) *Receiver {
 	}, []string{"result"})
 	received.WithLabelValues(string(receiveFailed)) // so that the first failure is an increase
 	received.WithLabelValues(string(receiveDelayed))
-	return &Receiver{cfg: s.cfg, led: s.ledShards, memory: budget, received: received, postponed: map[owner]time.Time{}}
+	return &Receiver{cfg: s.cfg, led: &s.led, memory: budget, received: received}
 }
 
 // Collectors returns the metrics.
@@ -56,57 +54,33 @@ func (r *Receiver) Collectors() []prometheus.Collector { return []prometheus.Col
 
 // Run looks for work on each tick until ctx is done.
 func (r *Receiver) Run(ctx context.Context, tick <-chan time.Time) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-		}
-		maps.DeleteFunc(r.postponed, func(_ owner, until time.Time) bool { return !until.After(r.cfg.Now()) })
-		for shard := range r.led() {
-			r.processShard(ctx, shard)
+	markers := walk.Owed{Local: r.cfg.Local, Match: func(key string) bool { return strings.HasPrefix(key, imip.KeyPrefix) }}
+	work := func(k walk.Key) walk.Attempt {
+		return func(ctx context.Context) error {
+			return markers.Each(ctx, k, func(_ storage.Reader, m storage.Owed) error { return r.process(ctx, k, m.Record) })
 		}
 	}
+	walk.New(walk.Config{
+		Led: r.led.List, Find: markers.Find, Work: work, Timeout: 2 * receiveTimeout, Backoff: r.backoff, Now: r.cfg.Now,
+	}).Run(ctx, tick)
 }
 
-// processShard skips a replica that cannot be read, which loses its leadership.
-func (r *Receiver) processShard(ctx context.Context, shard covey.ShardID) {
-	replica, err := r.cfg.Local(shard)
-	if err != nil {
-		return
-	}
-	end := r.cfg.Now().Add(shardTurn)
-	var last storage.Owed
-	for more := true; more; {
-		page, _ := replica.Owed(last.Account, last.Key, pagesize.Of(markerPage))
-		for _, last = range page {
-			if ctx.Err() != nil || r.cfg.Now().After(end) {
-				return
-			}
-			o := owner{shard, last.Account}
-			if _, waits := r.postponed[o]; waits || !strings.HasPrefix(last.Key, imip.KeyPrefix) {
-				continue
-			}
-			if err := r.process(ctx, o, last.Record); err != nil && ctx.Err() == nil {
-				r.postponed[o] = r.cfg.Now().Add(receiveRetryDelay)
-				r.received.WithLabelValues(string(receiveDelayed)).Inc()
-				r.cfg.Logger.Warn("calendar update delayed", "account", uint64(o.account), "err", err)
-			}
-		}
-		more = len(page) > 0
-	}
+func (r *Receiver) backoff(k walk.Key, err error, _ int) time.Duration {
+	r.received.WithLabelValues(string(receiveDelayed)).Inc()
+	r.cfg.Logger.Warn("calendar update delayed", "account", uint64(k.Account), "err", err)
+	return receiveRetryDelay
 }
 
 // process applies a message and drops its marker. After an error, it must be called again.
-func (r *Receiver) process(ctx context.Context, o owner, record storage.Record) error {
-	ctx, cancel := context.WithTimeout(ctx, shardTurn)
+func (r *Receiver) process(ctx context.Context, o walk.Key, record storage.Record) error {
+	ctx, cancel := context.WithTimeout(ctx, receiveTimeout)
 	defer cancel()
 	var outcome meeting.Outcome
 	marker, err := imip.Decode(record.Value)
 	if err == nil {
 		outcome, err = r.apply(ctx, o, record, marker)
 	}
-	log := r.cfg.Logger.With("account", uint64(o.account), "from", marker.From.String())
+	log := r.cfg.Logger.With("account", uint64(o.Account), "from", marker.From.String())
 	switch {
 	case err == nil:
 		log.Info("meeting message received", "result", string(outcome))
@@ -118,7 +92,7 @@ func (r *Receiver) process(ctx context.Context, o owner, record storage.Record) 
 	}
 	r.received.WithLabelValues(string(outcome)).Inc()
 	done := storage.RecordChange{Op: storage.DropRecord, Kind: storage.ReplyRecord, Key: record.Key}
-	return r.cfg.Mailboxes.Account(o.account, o.shard, 0).ChangeRecords(ctx, done)
+	return r.cfg.Mailboxes.Account(o.Account, o.Shard, 0).ChangeRecords(ctx, done)
 }
 
 func mayApplyLater(err error) bool {
@@ -131,14 +105,14 @@ func mayApplyLater(err error) bool {
 	return true
 }
 
-func (r *Receiver) apply(ctx context.Context, o owner, record storage.Record, marker imip.Marker) (_ meeting.Outcome, err error) {
-	defer func() { // the marker would otherwise stop one leader after another
+func (r *Receiver) apply(ctx context.Context, o walk.Key, record storage.Record, marker imip.Marker) (_ meeting.Outcome, err error) {
+	defer func() { // the marker would otherwise block the account's later messages
 		if p := recover(); p != nil {
 			err = covey.Errorf(covey.Invalid, "panic: %v", p)
 		}
 	}()
 	m := meeting.Mail{Data: marker.Calendar, Received: record.Time}
-	if m.Owner, err = r.account(ctx, o.account, record.Time); err != nil {
+	if m.Owner, err = r.account(ctx, o.Account, record.Time); err != nil {
 		return "", err
 	}
 	if marker.Submitter != 0 {
@@ -147,7 +121,7 @@ func (r *Receiver) apply(ctx context.Context, o owner, record storage.Record, ma
 		}
 	}
 	if len(m.Data) == 0 {
-		if m.Data, err = r.readCalendar(ctx, o.shard, covey.BodyID(record.Version), marker.From); err != nil {
+		if m.Data, err = r.readCalendar(ctx, o.Shard, covey.BodyID(record.Version), marker.From); err != nil {
 			return "", err
 		}
 	}
@@ -156,7 +130,7 @@ func (r *Receiver) apply(ctx context.Context, o owner, record storage.Record, ma
 		return "", covey.Errorf(covey.Unavailable, "reserve memory: %v", err)
 	}
 	defer held.Release()
-	store := r.cfg.Collections.Open(mailbox.Objects{Account: r.cfg.Mailboxes.Account(o.account, o.shard, 0)})
+	store := r.cfg.Collections.Open(mailbox.Objects{Account: r.cfg.Mailboxes.Account(o.Account, o.Shard, 0)})
 	return r.cfg.Meetings.Receive(ctx, store, m, meeting.Sender{From: marker.From, Account: marker.Submitter})
 }
 

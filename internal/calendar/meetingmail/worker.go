@@ -5,9 +5,6 @@ package meetingmail
 import (
 	"context"
 	"log/slog"
-	"maps"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,15 +13,14 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/meeting"
-	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/internal/service/walk"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/submission"
 )
 
 const (
-	maxRunning    = 4 // accounts whose outboxes are sent at the same time
-	markerPage    = 100
+	outboxTimeout = 15 * announceTimeout
 	maxRetryDelay = 30 * time.Second
 )
 
@@ -48,33 +44,14 @@ type Sender struct {
 	cfg          Config
 	sent, failed prometheus.Counter
 	delayed      prometheus.Gauge
-
-	mu  sync.Mutex // guards led
-	led map[covey.ShardID]bool
-
-	jobs map[owner]*job // used only by Run
-}
-
-// An owner identifies an outbox. While its account moves, it may be in two shards.
-type owner struct {
-	shard   covey.ShardID
-	account covey.AccountID
-}
-
-// A job schedules the attempts for one outbox.
-type job struct {
-	outbox  *outbox
-	running bool
-	marker  uint64 // the version of the marker at the last attempt
-	due     time.Time
-	delay   time.Duration // 0 unless the last attempt failed
+	led          walk.Led
 }
 
 // NewSender returns a Sender that leads no shards yet.
 func NewSender(cfg Config) *Sender {
 	cfg.Logger = cfg.Logger.With("component", "meetings")
 	return &Sender{
-		cfg: cfg, led: map[covey.ShardID]bool{}, jobs: map[owner]*job{},
+		cfg:     cfg,
 		sent:    prometheus.NewCounter(prometheus.CounterOpts{Name: "covey_meeting_sent_total", Help: "Recipients to whom this node sent a meeting message."}),
 		failed:  prometheus.NewCounter(prometheus.CounterOpts{Name: "covey_meeting_unsent_total", Help: "Meeting changes that this node could not announce to everyone."}),
 		delayed: prometheus.NewGauge(prometheus.GaugeOpts{Name: "covey_meeting_delayed_accounts", Help: "Accounts whose meeting messages this node is retrying."}),
@@ -87,107 +64,19 @@ func (s *Sender) Collectors() []prometheus.Collector {
 }
 
 // Lead records whether this node leads a shard. A term of 0 means that it does not. Lead never blocks.
-func (s *Sender) Lead(id covey.ShardID, term uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if term > 0 {
-		s.led[id] = true
-	} else {
-		delete(s.led, id)
-	}
-}
-
-func (s *Sender) ledShards() map[covey.ShardID]bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return maps.Clone(s.led)
-}
+func (s *Sender) Lead(id covey.ShardID, term uint64) { s.led.Set(id, term) }
 
 // Run looks for work on each tick until ctx is done.
 func (s *Sender) Run(ctx context.Context, tick <-chan time.Time) {
-	type result struct {
-		job *job
-		err error
-	}
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	results := make(chan result, maxRunning)
-	var waiting []*job
-	for running := 0; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-			waiting = s.dueJobs()
-		case r := <-results:
-			running--
-			r.job.finish(r.err, s.cfg.Now())
-		}
-		for ; running < maxRunning && len(waiting) > 0; running++ {
-			j := waiting[0]
-			waiting = waiting[1:]
-			j.running = true
-			wg.Go(func() { results <- result{j, j.outbox.send(ctx)} })
-		}
-	}
+	markers := walk.Owed{Local: s.cfg.Local, Match: func(key string) bool { return key == storage.OutboxMarker }, Versioned: true}
+	walk.New(walk.Config{
+		Led: s.led.List, Find: markers.Find, Timeout: outboxTimeout, Backoff: s.backoff, Now: s.cfg.Now,
+		Work:    func(k walk.Key) walk.Attempt { return s.newOutbox(k).send },
+		Delayed: func(accounts int) { s.delayed.Set(float64(accounts)) },
+	}).Run(ctx, tick)
 }
 
-func (j *job) finish(err error, now time.Time) {
-	j.running = false
-	if err == nil {
-		j.delay = 0
-	} else {
-		j.delay = min(max(2*j.delay, time.Second), maxRetryDelay)
-		j.outbox.log.Warn("meeting messages delayed", "err", err)
-	}
-	j.due = now.Add(j.delay)
-}
-
-// dueJobs returns the jobs to start, with those that have waited longest first.
-func (s *Sender) dueJobs() (due []*job) {
-	markers := s.markers()
-	maps.DeleteFunc(s.jobs, func(o owner, j *job) bool { return markers[o] == 0 && !j.running })
-	now := s.cfg.Now()
-	delayed := 0
-	for o, version := range markers {
-		j := s.jobs[o]
-		if j == nil {
-			j = &job{outbox: s.newOutbox(o)}
-			s.jobs[o] = j
-		}
-		if j.delay > 0 {
-			delayed++
-		}
-		hasChanged := j.marker != version
-		if !j.running && (hasChanged || !j.due.After(now)) {
-			j.marker = version
-			due = append(due, j)
-		}
-	}
-	s.delayed.Set(float64(delayed))
-	slices.SortFunc(due, func(a, b *job) int { return a.due.Compare(b.due) })
-	return due
-}
-
-// markers returns the version of the marker of each outbox that is not empty. It skips a replica that cannot
-// be read, which loses its leadership.
-func (s *Sender) markers() map[owner]uint64 {
-	markers := map[owner]uint64{}
-	for shard := range s.ledShards() {
-		r, err := s.cfg.Local(shard)
-		if err != nil {
-			continue
-		}
-		var last storage.Owed
-		for more := true; more; {
-			page, _ := r.Owed(last.Account, last.Key, pagesize.Of(markerPage))
-			for _, last = range page {
-				if last.Key == storage.OutboxMarker {
-					markers[owner{shard, last.Account}] = last.Version
-				}
-			}
-			more = len(page) > 0
-		}
-	}
-	return markers
+func (s *Sender) backoff(k walk.Key, err error, failures int) time.Duration {
+	s.cfg.Logger.Warn("meeting messages delayed", "shard", uint32(k.Shard), "account", uint64(k.Account), "err", err)
+	return min(time.Second<<min(failures-1, 10), maxRetryDelay)
 }

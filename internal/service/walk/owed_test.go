@@ -77,7 +77,7 @@ func TestEach(t *testing.T) {
 				if o.Account != 2 || o.Key != fmt.Sprintf("%04d", n) {
 					t.Errorf("%s: record %d is %+v", name, n, o)
 				}
-				time.Sleep(c.cost)
+				<-time.After(c.cost)
 				return c.err
 			})
 			if n != c.want || !errors.Is(err, c.err) {

@@ -120,7 +120,7 @@ func (w *worker) work(k Key) Attempt {
 // after advances the simulated clock, and checks one of the worker's counters.
 func (w *worker) after(d time.Duration, counter *int, want int) {
 	w.t.Helper()
-	time.Sleep(d)
+	<-time.After(d)
 	synctest.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -246,7 +246,7 @@ func TestStopWaitsForAttempts(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(w *worker) {
 		w.add(1, 1, 20, func(ctx context.Context) error {
-			defer time.Sleep(time.Second)
+			defer func() { <-time.After(time.Second) }()
 			return hang(ctx)
 		})
 		w.after(time.Second, &w.running, maxPerQueue)

@@ -22,6 +22,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/service/walk"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/quota"
 )
@@ -29,7 +30,6 @@ import (
 const (
 	maxAccounts   = quota.MaxAccounts
 	roundInterval = time.Second
-	maxRetries    = 100 // per round, so that thousands of migrating accounts cost little
 )
 
 // A Config holds the dependencies of a Service. All fields are required.
@@ -44,26 +44,23 @@ type Config struct {
 }
 
 // A table holds the last reported usage of some accounts.
-type table map[key]quota.Usage
+type table map[walk.Key]quota.Usage
 
-// A key includes the shard, because after a move the old shard still reports the account, as empty.
-type key struct {
-	shard   covey.ShardID
-	account covey.AccountID
-}
-
-func keyOf(u quota.Usage) key { return key{u.Shard, u.Account} }
+// keyOf includes the shard, because after a move the old shard still reports the account, as empty.
+func keyOf(u quota.Usage) walk.Key { return walk.Key{Shard: u.Shard, Account: u.Account} }
 
 // A Service warns and lists the accounts of the shards that this node leads. It is safe for concurrent use.
 type Service struct {
 	cfg                       Config
 	stored, failures, skipped prometheus.Counter
 
-	postponed table // used only by Run
+	loop  *walk.Loop
+	pages map[covey.ShardID]walk.Page // the accounts of due, for the current pass
 
 	mu      sync.Mutex // guards the fields below
 	near    table      // the accounts that are full enough for a warning to be in effect
 	pending table      // the accounts whose state may have to change
+	due     table      // the accounts whose state is outdated, until an attempt succeeds
 }
 
 // New returns a Service that knows no accounts yet.
@@ -71,15 +68,21 @@ func New(cfg Config) *Service {
 	counter := func(name, help string) prometheus.Counter {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
-	return &Service{
-		cfg:       cfg,
-		stored:    counter("covey_quota_warnings_total", "Quota warnings that this node, as a shard's leader, put in an Inbox."),
-		failures:  counter("covey_quota_warning_failures_total", "Failed attempts to store or record a quota warning. They are retried."),
-		skipped:   counter("covey_quota_warning_overflows_total", "Times that an account was left for the next scan, because too many are nearly full."),
-		postponed: table{},
-		near:      table{},
-		pending:   table{},
+	s := &Service{
+		cfg:      cfg,
+		stored:   counter("covey_quota_warnings_total", "Quota warnings that this node, as a shard's leader, put in an Inbox."),
+		failures: counter("covey_quota_warning_failures_total", "Failed attempts to store or record a quota warning. They are retried."),
+		skipped:  counter("covey_quota_warning_overflows_total", "Times that an account was left for the next scan, because too many are nearly full."),
+		pages:    map[covey.ShardID]walk.Page{},
+		due:      table{},
+		near:     table{},
+		pending:  table{},
 	}
+	s.loop = walk.New(walk.Config{
+		Led: s.startPass, Work: s.work, Timeout: updateTimeout, Backoff: s.backoff, Now: cfg.Now,
+		Find: func(id covey.ShardID, _ covey.AccountID) (walk.Page, error) { return s.pages[id], nil },
+	})
+	return s
 }
 
 // Collectors returns the metrics.
@@ -114,65 +117,72 @@ func (s *Service) put(t table, u quota.Usage) {
 }
 
 // Run stores warnings until ctx is done.
-func (s *Service) Run(ctx context.Context) {
-	for range ctxtime.Every(ctx, roundInterval) {
-		s.round(ctx)
-	}
-}
+func (s *Service) Run(ctx context.Context) { s.loop.Run(ctx, ctxtime.Tick(ctx, roundInterval)) }
 
-func (s *Service) round(ctx context.Context) {
-	due := s.takeDue()
-	if len(due) == 0 {
-		return
+// startPass sorts the reported accounts by shard. It returns the led shards, unless there is no work.
+func (s *Service) startPass() []covey.ShardID {
+	s.mu.Lock()
+	reported := s.pending
+	s.pending = table{}
+	for k, u := range reported {
+		if _, isDue := s.due[k]; isDue { // an attempt may be changing its state, so check it afterwards
+			s.pending[k] = u
+			delete(reported, k)
+		}
+	}
+	isIdle := len(reported)+len(s.due) == 0
+	s.mu.Unlock()
+	if isIdle {
+		return nil
 	}
 	led := s.cfg.Led()
 	s.evict(led)
-	stalled := make(map[covey.ShardID]bool)
-	for id, u := range due {
-		_, isRetry := s.postponed[id]
-		delete(s.postponed, id)
-		if !slices.Contains(led, u.Shard) {
-			continue
+	maps.DeleteFunc(reported, func(_ walk.Key, u quota.Usage) bool { // too many to start a goroutine for each
+		outdated, err := s.isOutdated(u)
+		return err == nil && !outdated
+	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, u := range reported {
+		s.put(s.due, u)
+	}
+	maps.DeleteFunc(s.due, func(k walk.Key, _ quota.Usage) bool { return !slices.Contains(led, k.Shard) })
+	clear(s.pages)
+	for k := range s.due {
+		page := s.pages[k.Shard]
+		page.Add(k.Account, 0)
+		s.pages[k.Shard] = page
+	}
+	return led
+}
+
+func (s *Service) work(k walk.Key) walk.Attempt {
+	return func(ctx context.Context) error {
+		s.mu.Lock()
+		u, isDue := s.due[k]
+		s.mu.Unlock()
+		if !isDue {
+			return nil
 		}
-		if stalled[u.Shard] {
-			s.put(s.postponed, u)
-			continue
-		}
-		attempt, cancel := context.WithTimeout(ctx, updateTimeout)
-		err := s.update(attempt, u)
-		stalled[u.Shard] = attempt.Err() != nil // its other accounts would wait just as long
-		cancel()
-		if ctx.Err() != nil {
-			return
-		}
+		err := s.update(ctx, u)
+		s.mu.Lock()
+		defer s.mu.Unlock()
 		if err == nil {
-			continue
+			delete(s.due, k)
 		}
-		s.put(s.postponed, u)
-		if errors.Is(err, errPostponed) {
-			continue
-		}
-		s.failures.Inc()
-		if !isRetry {
-			s.cfg.Logger.Warn("cannot update a quota warning; will retry", "shard", uint32(u.Shard), "account", uint64(u.Account), "err", err)
-		}
+		return err
 	}
 }
 
-// takeDue returns the pending accounts, and a random selection of the postponed ones.
-func (s *Service) takeDue() table {
-	due := table{}
-	for id, u := range s.postponed {
-		if len(due) == maxRetries {
-			break
-		}
-		due[id] = u
+func (s *Service) backoff(k walk.Key, err error, attempts int) time.Duration {
+	if errors.Is(err, walk.ErrPostponed) {
+		return 0
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	maps.Copy(due, s.pending)
-	clear(s.pending)
-	return due
+	s.failures.Inc()
+	if attempts == 1 {
+		s.cfg.Logger.Warn("cannot update a quota warning; will retry", "shard", uint32(k.Shard), "account", uint64(k.Account), "err", err)
+	}
+	return 0 // walk.MaxRetries limits the cost
 }
 
 // evict drops the accounts of other leaders once their space is needed. They are kept until then,
@@ -181,6 +191,6 @@ func (s *Service) evict(led []covey.ShardID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.near) >= maxAccounts {
-		maps.DeleteFunc(s.near, func(_ key, u quota.Usage) bool { return !slices.Contains(led, u.Shard) })
+		maps.DeleteFunc(s.near, func(_ walk.Key, u quota.Usage) bool { return !slices.Contains(led, u.Shard) })
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/service/walk"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/node/admin"
@@ -105,7 +106,7 @@ func (f *fixture) contents(a directory.Account) storage.Account {
 // expect runs a round and counts an account's warnings.
 func (f *fixture) expect(when string, a directory.Account, want int64) {
 	f.t.Helper()
-	f.round(f.t.Context())
+	f.loop.Once(f.t.Context())
 	if got := f.contents(a).Messages - 1; got != want {
 		f.t.Errorf("%s: %d warnings, want %d", when, got, want)
 	}
@@ -137,7 +138,7 @@ func TestWarningsSurviveFailuresAndRestarts(t *testing.T) {
 func TestWarningsWaitForMigrations(t *testing.T) {
 	f := newFixture(t, directorytest.New(t))
 	var accounts []directory.Account
-	for i := range maxRetries + 1 {
+	for i := range walk.MaxRetries + 1 {
 		a := f.add(fmt.Sprintf("u%d@example.org", i), 100_000)
 		f.must(f.cfg.Directory.SetMigrating(t.Context(), directory.SetMigrating{Account: a.ID, Migrating: true}))
 		accounts = append(accounts, a)
@@ -146,7 +147,7 @@ func TestWarningsWaitForMigrations(t *testing.T) {
 	for _, a := range accounts {
 		f.must(f.cfg.Directory.SetMigrating(t.Context(), directory.SetMigrating{Account: a.ID}))
 	}
-	f.round(t.Context())
+	f.loop.Once(t.Context())
 	for _, a := range accounts {
 		f.expect("migrated", a, 1)
 	}
@@ -173,8 +174,8 @@ func TestNoWarningFromOutdatedReport(t *testing.T) {
 	f.scan(ann, 100_000)
 	f.led = nil
 	f.expect("another node leads", ann, 0)
-	if len(f.postponed) > 0 {
-		t.Errorf("still retrying %v", f.postponed)
+	if len(f.due) > 0 {
+		t.Errorf("still retrying %v", f.due)
 	}
 }
 
@@ -253,4 +254,14 @@ func TestChangeOfLanguageRepeatsNoWarning(t *testing.T) {
 			t.Errorf("the warning is not in %s:\n%s", tag, proposed)
 		}
 	}
+}
+
+func TestWarningIsRetriedAfterPanic(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, directorytest.New(t))
+	ann := f.add("ann@example.org", 100_000)
+	f.cfg.Now = func() time.Time { panic("broken") }
+	f.expect("while it panics", ann, 0)
+	f.cfg.Now = time.Now
+	f.expect("afterwards", ann, 1)
 }

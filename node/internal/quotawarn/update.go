@@ -10,19 +10,17 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/fixedtext"
+	"github.com/covey-mail/covey/internal/service/walk"
 	"github.com/covey-mail/covey/node/quota"
 	"github.com/covey-mail/covey/storage"
 )
 
 const (
-	updateTimeout  = 5 * time.Second  // per account, because the others wait behind it
+	updateTimeout  = 5 * time.Second  // per account
 	maxCopyLockAge = 15 * time.Second // a running copy renews its lock every second
 )
 
-var (
-	errPostponed = errors.New("the account cannot be changed now")
-	errGone      = errors.New("the account has been removed or moved")
-)
+var errGone = errors.New("the account has been removed or moved")
 
 // update brings an account's state in line with its usage, and stores a warning if one is due.
 func (s *Service) update(ctx context.Context, u quota.Usage) error {
@@ -32,7 +30,7 @@ func (s *Service) update(ctx context.Context, u quota.Usage) error {
 	}
 	if errors.Is(err, storage.ErrMoved) {
 		if _, err = s.owner(ctx, u); err == nil {
-			return errPostponed // the move may still be canceled
+			return walk.ErrPostponed // the move may still be canceled
 		}
 	}
 	if errors.Is(err, errGone) {
@@ -64,7 +62,7 @@ func (s *Service) change(ctx context.Context, u quota.Usage) error {
 		return err
 	}
 	if move, err := r.MoveState(u.Account); err != nil || move.Phase != storage.Settled {
-		return cmp.Or(err, errPostponed) // the new shard would filter a warning that is passed on to it
+		return cmp.Or(err, walk.ErrPostponed) // the new shard would filter a warning that is passed on to it
 	}
 	// An import marks the account as migrating before it releases the lock, so this order misses none.
 	if err := s.cfg.Directory.CatchUp(ctx); err != nil {
@@ -101,14 +99,14 @@ func (s *Service) owner(ctx context.Context, u quota.Usage) (directory.Account, 
 	case errors.Is(err, covey.NotFound), err == nil && a.Shard != u.Shard:
 		return a, errGone
 	case a.Migrating: // its UIDs are still assigned by the old server
-		return a, errPostponed
+		return a, walk.ErrPostponed
 	case !feature.QuotaWarnings.On(s.cfg.Directory.Level()): // an older leader would not maintain the state
-		return a, errPostponed
+		return a, walk.ErrPostponed
 	}
 	return a, err
 }
 
-// checkNoCopy returns errPostponed during a restore, undelete, import or copy into the account, which
+// checkNoCopy returns walk.ErrPostponed during a restore, undelete, import or copy into the account, which
 // may have planned its UIDs. It does not take their lock, because that could make one of them fail.
 func (s *Service) checkNoCopy(r storage.Reader, id covey.AccountID) error {
 	lock, err := r.Record(id, storage.ImportRecord, fixedtext.CopyLockKey)
@@ -116,7 +114,7 @@ func (s *Service) checkNoCopy(r storage.Reader, id covey.AccountID) error {
 		return nil
 	}
 	if err == nil && s.cfg.Now().Sub(lock.Time).Abs() < maxCopyLockAge {
-		return errPostponed
+		return walk.ErrPostponed
 	}
 	return err
 }

@@ -196,12 +196,16 @@ func (s *Service) set(ctx context.Context, req admin.RouteRequest, previous *rou
 // Remove removes a route. Its queued mail takes the route that applies then.
 func (s *Service) Remove(ctx context.Context, key admin.RouteKey) (change admin.RouteChange, _ error) {
 	kind := routing.Kind(key.Kind)
-	defer s.watchArchive(ctx, kind, key.Match)()
-	if err := s.cfg.Directory.RouteEditor().Remove(ctx, directory.RemoveRoute{Kind: kind, Match: key.Match}); err != nil {
+	match, err := routing.NormalizeMatch(kind, key.Match)
+	if err != nil {
+		return change, err
+	}
+	defer s.watchArchive(ctx, kind, match)()
+	if err := s.cfg.Directory.RouteEditor().Remove(ctx, directory.RemoveRoute{Kind: kind, Match: match}); err != nil {
 		return change, err
 	}
 	change.RouteKey = key
-	if n := s.unmoved(key.Match); kind == routing.Split && n > 0 {
+	if n := s.unmoved(match); kind == routing.Split && n > 0 {
 		change.Notes = []string{fmt.Sprintf("mail is now deferred for the accounts that are still on the old server: %d", n)}
 	}
 	return change, nil

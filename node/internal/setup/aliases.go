@@ -25,6 +25,16 @@ type alias struct {
 
 func (a *alias) exists() bool { return a.current.Address != "" }
 
+func (a *alias) isDomainAlias() bool {
+	return a.addr.Local == "" && strings.HasPrefix(a.Targets[0].Value, "@")
+}
+
+// isOnlyCatchAll reports whether an alias is a catch-all that does not replace a domain alias. A target
+// @domain has the same spelling, but does not depend on it.
+func (p *plan) isOnlyCatchAll(a *alias) bool {
+	return a.addr.Local == "" && !a.isDomainAlias() && p.aliasOf(a.addr.Domain) == ""
+}
+
 func (p *plan) planAliases(ctx context.Context, list []setupfile.Alias) {
 	var aliases []*alias
 	byAddress := make(map[covey.Address]*alias)
@@ -36,7 +46,7 @@ func (p *plan) planAliases(ctx context.Context, list []setupfile.Alias) {
 	}
 	// Domain aliases come first, because they make the addresses in their domains valid targets.
 	for _, a := range aliases {
-		if a.addr.Local == "" && strings.HasPrefix(a.Targets[0].Value, "@") {
+		if a.isDomainAlias() {
 			p.planAlias(ctx, a, byAddress)
 		}
 	}
@@ -87,7 +97,7 @@ func (p *plan) planAlias(ctx context.Context, a *alias, all map[covey.Address]*a
 	for _, f := range a.Targets {
 		target := p.canonical(f.Value)
 		for _, candidate := range p.candidates(target) {
-			if inner := all[candidate]; inner != nil {
+			if inner := all[candidate]; inner != nil && !p.isOnlyCatchAll(inner) {
 				p.planAlias(ctx, inner, all)
 			}
 		}

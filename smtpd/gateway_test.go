@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/routing"
+	"github.com/covey-mail/covey/internal/serve"
 )
 
 // A relayObserver records how the server judges a message.
@@ -135,6 +136,13 @@ func TestRelayedMailIsCheckedAtItsOrigin(t *testing.T) {
 			}
 		})
 	}
+	t.Run("no limit per address", func(t *testing.T) {
+		r := newRig(t, func(c *Config) { c.Listeners = map[Kind]serve.Config{MX: {PerAddr: 1, CapLocal: true}} })
+		r.srv.svc.Routes = gateway
+		for range 3 {
+			r.ready(MX).run(opening)
+		}
+	})
 	t.Run("other listener", func(t *testing.T) {
 		r := newRig(t)
 		r.srv.svc.Routes = gateway

@@ -167,6 +167,7 @@ func TestInterruptTakesEffectBetweenAccounts(t *testing.T) {
 	}
 	file := tables("account", "address = 'x@a.test', role = 'operator'", "address = 'y@a.test'")
 	r.match(interrupted(file), "create account x@*", "set account x@*", "failed: file: context canceled")
+	r.match(interrupted(tables("domain", "name = 'b.test'")), "failed: file: line 1: create domain*")
 	r.past = new(history)
 	r.match(interrupted(tables("account", "address = 'y@a.test'")), "failed: file: line 1: create account y@*")
 	r.proposer.Fail(covey.Unavailable)

@@ -126,6 +126,11 @@ func TestOnlyNewAccountsAreInvited(t *testing.T) {
 	r.past = nil
 	r.match(r.run(t.Context(), printed, false), "create*", "set*", "invite account x@a.test https://mx.a.test/*")
 	r.plans(printed)
+
+	// No mail can be sent from a domain that has no ASCII form.
+	r.propose(directory.AddDomain{Name: "ü_.test", Time: time.Now()})
+	unsendable := tables("account", "address = 'y@ü_.test', invite_to = 'y@far.test'")
+	r.match(r.run(t.Context(), unsendable, false), "create*", "invite*https://", "skip*could not be mailed")
 }
 
 func TestAliases(t *testing.T) {
@@ -190,6 +195,23 @@ func TestAliasLimits(t *testing.T) {
 		target = address
 	}
 	r.plans(tables("alias", chain...), "invalid: alias n11@a.test is nested more than 10 levels deep")
+}
+
+func TestAliasReachesALimitedNumberOfAccounts(t *testing.T) {
+	list := &alias{addr: covey.Address{Local: "list", Domain: "a.test"}}
+	p := plan{Applier: newRig(t).Applier, targets: make(map[covey.Address][]covey.Address)}
+	for n := 1; n <= directory.MaxMembers+1; n++ {
+		member := covey.Address{Local: fmt.Sprint(n), Domain: "a.test"}
+		p.targets[member] = nil // saves a query of the directory
+		p.targets[list.addr] = append(p.targets[list.addr], member)
+		if n < directory.MaxMembers {
+			continue
+		}
+		p.checkExpansion(list)
+		if err := p.problems.Err("file"); (err == nil) != (n == directory.MaxMembers) {
+			t.Errorf("%d accounts: %v", n, err)
+		}
+	}
 }
 
 func TestExceptions(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -104,7 +105,7 @@ func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 			s.flush(context.WithoutCancel(ctx))
 			return
 		case <-tick:
-			s.flush(ctx)
+			job.Do(ctx, func() { s.flush(ctx) })
 		}
 	}
 }
@@ -124,6 +125,7 @@ func (s *Service) flush(ctx context.Context) {
 		sending.Go(func() {
 			defer func() { <-slots }()
 			if _, err := s.cfg.Shards.Propose(ctx, shard, storage.Confirm{IDs: ids, Remember: s.cfg.QueueSupported()}); err != nil {
+				job.Fail(ctx, err)
 				s.confirmLater(shard, ids...)
 			} else {
 				s.open.forget(shard, ids)

@@ -35,6 +35,7 @@ func (q *Queue) pass(t *leadership) {
 	p.all, t.retryAll = t.retryAll, false
 	q.mu.Unlock()
 	if err := p.run(); err != nil && t.ctx.Err() == nil {
+		q.failed(err)
 		q.cfg.Logger.Warn("cannot read shard queue", "shard", uint32(t.shard), "err", err)
 	}
 	q.mu.Lock()

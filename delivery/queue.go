@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -42,8 +43,9 @@ type QueueConfig struct {
 //
 // Entries never expire. A Queue is safe for concurrent use.
 type Queue struct {
-	cfg  QueueConfig
-	kick chan struct{}
+	cfg    QueueConfig
+	failed func(error) // set by Run, for the passes that it starts
+	kick   chan struct{}
 
 	mu     sync.Mutex // guards led and some fields of each leadership; not held during calls to a shard
 	led    map[covey.ShardID]*leadership
@@ -75,7 +77,7 @@ func NewQueue(cfg QueueConfig) *Queue {
 	cfg.Metrics = cmp.Or(cfg.Metrics, NewQueueMetrics())
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Logger = cfg.Logger.With("component", "queue")
-	return &Queue{cfg: cfg, kick: make(chan struct{}, 1), led: make(map[covey.ShardID]*leadership)}
+	return &Queue{failed: func(error) {}, cfg: cfg, kick: make(chan struct{}, 1), led: make(map[covey.ShardID]*leadership)}
 }
 
 // Lead records that this node leads a shard in the given term, or does not lead it if term is 0. It
@@ -115,8 +117,9 @@ func (q *Queue) Kick() {
 // Run polls the queues on each tick until ctx is done, and then waits for running passes.
 func (q *Queue) Run(ctx context.Context, tick <-chan time.Time) {
 	defer q.passes.Wait()
+	q.failed = func(err error) { job.Fail(ctx, err) }
 	for {
-		q.poll()
+		job.Do(ctx, q.poll)
 		select {
 		case <-ctx.Done():
 			q.stop()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/storage"
 )
@@ -132,8 +133,10 @@ func (d *Describer) Run(ctx context.Context, tick <-chan time.Time) {
 	stop := context.AfterFunc(ctx, d.stop)
 	defer stop()
 	for {
-		for d.since = time.Now(); d.round(); {
-		}
+		job.Do(ctx, func() {
+			for d.since = time.Now(); d.round(ctx); {
+			}
+		})
 		select {
 		case <-ctx.Done():
 			return
@@ -155,7 +158,7 @@ func (d *Describer) leaderships() []*leadership {
 }
 
 // round processes one batch in each unfinished shard and reports whether more work remains.
-func (d *Describer) round() (more bool) {
+func (d *Describer) round(ctx context.Context) (more bool) {
 	if !d.cfg.Mailboxes.cfg.Headings() {
 		return false
 	}
@@ -164,6 +167,7 @@ func (d *Describer) round() (more bool) {
 		switch {
 		case t.ctx.Err() != nil, errors.Is(err, covey.DiskFull): // reported elsewhere
 		case err != nil:
+			job.Fail(ctx, err)
 			d.cfg.Logger.Warn("conversation backfill failed; will retry", "shard", uint32(t.shard), "err", err)
 		case !done:
 			more = true

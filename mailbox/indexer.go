@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox/textindex"
 	"github.com/covey-mail/covey/mailbox/uidset"
@@ -164,16 +165,19 @@ func (s *Service) RunIndexer(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-sweep.C:
-			x.sweep()
+			job.Do(ctx, x.sweep)
 		case <-diskCheck.C:
 			if x.diskUsage > 0 && x.diskUsage > x.Free() {
 				x.sweep()
 			}
 		case <-x.wake:
 			for key, rebuild, ok := x.next(); ok && ctx.Err() == nil; key, rebuild, ok = x.next() {
-				if err := x.update(ctx, key, rebuild); err != nil && ctx.Err() == nil && !errors.Is(err, storage.ErrMoved) {
-					s.cfg.Logger.Warn("text index update failed", "component", "index", "shard", key.shard, "account", key.account, "err", err)
-				}
+				job.Do(ctx, func() {
+					if err := x.update(ctx, key, rebuild); err != nil && ctx.Err() == nil && !errors.Is(err, storage.ErrMoved) {
+						job.Fail(ctx, err)
+						s.cfg.Logger.Warn("text index update failed", "component", "index", "shard", key.shard, "account", key.account, "err", err)
+					}
+				})
 			}
 		}
 	}

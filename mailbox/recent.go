@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -95,7 +96,7 @@ func (s *Service) SaveRecents(ctx context.Context, tick <-chan time.Time) {
 	for {
 		select {
 		case <-tick:
-			s.saveRecents(ctx)
+			job.Do(ctx, func() { s.saveRecents(ctx) })
 		case <-ctx.Done():
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalSaveTimeout)
 			defer cancel()
@@ -110,7 +111,9 @@ func (s *Service) saveRecents(ctx context.Context) {
 		return
 	}
 	for id, boxes := range s.recents.unsaved() {
-		if _, err := s.cfg.Shards.Propose(ctx, id, storage.SaveRecent{Boxes: boxes}); err == nil { // on failure, retry on the next tick
+		_, err := s.cfg.Shards.Propose(ctx, id, storage.SaveRecent{Boxes: boxes})
+		job.Fail(ctx, err)
+		if err == nil { // on failure, retry on the next tick
 			s.recents.markSaved(id, boxes)
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/listfile"
@@ -54,10 +53,10 @@ func (n *Node) startACME() error {
 	n.acme = acme.New(cfg)
 	n.certs.acme, n.certs.defaultName = n.acme, n.defaultCertName
 	n.metrics.MustRegister(certificateMetrics{n})
-	n.background.Go(func() {
+	n.runACME = func(ctx context.Context, tick <-chan time.Time) {
 		defer transport.CloseIdleConnections()
-		n.acme.Run(n.work, ctxtime.Tick(n.work, time.Second))
-	})
+		n.acme.Run(ctx, tick)
+	}
 	return nil
 }
 

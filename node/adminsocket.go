@@ -8,10 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 	"github.com/covey-mail/covey/node/folder"
@@ -20,13 +18,13 @@ import (
 
 func (n *Node) startAdmin(context.Context) error {
 	e := &n.engine
-	backups := n.newBackups()
+	n.backups = n.newBackups()
 	if err := n.startACME(); err != nil {
 		return err
 	}
-	recorder := n.startStats()
+	n.charts = n.openStats()
 	firstSetup := n.newFirstSetup()
-	hostMail := pickup.New(pickup.Config{
+	n.hostMail = pickup.New(pickup.Config{
 		Dir: n.cfg.Node.Drop, Hostname: n.cfg.Node.Hostname, MaxBytes: int64(n.cfg.Limits.MessageSize),
 		Directory: e.directory, Delivery: n.delivery, Ready: n.readyErr, Logger: n.cfg.Logger.With("component", "pickup"),
 		MayRehearse: n.cfg.MayRehearse, Restored: folder.Restored(n.sys.FS, n.dataDir.Dir),
@@ -34,16 +32,16 @@ func (n *Node) startAdmin(context.Context) error {
 	n.control = control.New(control.Config{
 		RecheckSessions: n.servers.recheck,
 
-		Stats: recorder, Settings: n.cfg.Host(), OutboundRecipients: n.cfg.Limits.OutboundRecipients, SendUsage: n.sendLimits.Usage,
+		Stats: n.charts, Settings: n.cfg.Host(), OutboundRecipients: n.cfg.Limits.OutboundRecipients, SendUsage: n.sendLimits.Usage,
 		NearlyFull: n.engine.warner.List,
 		Warnings: func() []admin.Finding {
 			return slices.Concat(n.scannerWarnings(), n.blocklistWarnings(), firstSetup.Warnings())
 		},
-		Junk: n.engine.junk, Delivery: n.delivery, Pickup: hostMail, RouteHost: routeHost{n},
+		Junk: n.engine.junk, Delivery: n.delivery, Pickup: n.hostMail, RouteHost: routeHost{n},
 		Folder: n.dataDir, Links: n.links, Member: n.member, Host: e.host, Replicas: e.replicas, Log: e.log, Directory: e.directory, Table: n.table,
 		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.mailLog, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
 		ReleaseStalled: n.outbound.ReleaseStalled, Spam: e.spam,
-		Keys: n.keys, Accounts: n.accounts, SSO: n.sso, Backups: backups, Sources: n.sourceAddrs, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
+		Keys: n.keys, Accounts: n.accounts, SSO: n.sso, Backups: n.backups, Sources: n.sourceAddrs, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
 		ACME: n.acme, Certificates: n.certificates, Endpoint: n.endpoint, Compaction: n.compactionTarget(),
 		Version: n.cfg.Version, Hostname: n.cfg.Node.Hostname, Started: n.started, Load: n.load, DiskUsage: n.diskUsage,
 		Full: n.disk.fullSince, Listening: n.listening, Ready: n.readyErr, Check: n.check, Recover: n.agent.Recover, Logger: n.cfg.Logger,
@@ -52,21 +50,11 @@ func (n *Node) startAdmin(context.Context) error {
 	n.serveRejoin()
 	n.metrics.MustRegister(n.control.Collectors()...)
 	n.registerAvailability()
-	n.metrics.MustRegister(hostMail.Collector())
-	n.background.Go(func() { hostMail.Run(n.work) })
-	n.background.Go(func() { n.control.Run(n.work) })
-	n.background.Go(func() { n.control.RunRebalances(n.work) })
-	n.background.Go(func() { n.control.RunCompactions(n.work) })
-	n.background.Go(func() { n.control.RunImports(n.work) })
-	n.background.Go(func() { n.control.Mover().Run(n.work) })
-	n.background.Go(func() { n.control.RunMailCopies(n.work) })
-	n.background.Go(func() { n.control.FinishRemovals(n.work) })
-	n.background.Go(func() { n.control.WatchClocks(n.work) })
-	n.background.Go(func() { backups.Run(n.work, ctxtime.Tick(n.work, time.Second)) })
-	applier := n.newApplier(backups)
-	n.background.Go(func() { firstSetup.Run(n.work, applier) })
+	n.metrics.MustRegister(n.hostMail.Collector())
+	applier := n.newApplier(n.backups)
+	n.runSetup = func(ctx context.Context) { firstSetup.Run(ctx, applier) }
 	n.loadNames()
-	n.background.Go(func() { n.runNames(n.work) })
+	n.startJobs(afterControl)
 	l, err := listenPrivate(n.dataDir.Dir, admin.SocketName)
 	if err != nil {
 		return fmt.Errorf("open admin socket: %w", err)

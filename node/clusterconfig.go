@@ -121,7 +121,7 @@ func (n *Node) bootstrap(ctx context.Context) error {
 	// From here on, the field is the number of shards that Config.connections reserves descriptors for.
 	const minReserved = 256
 	n.cfg.Cluster.Shards = min(g.Target(), max(2*n.assignedShards(g), minReserved))
-	n.background.Go(func() { n.followShards(n.work) })
+	n.startJobs(afterFounding)
 	if err := n.setSettings(ctx); err != nil {
 		return err
 	}

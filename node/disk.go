@@ -11,8 +11,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/forecast"
@@ -204,18 +204,13 @@ func (d *disk) exhausted() bool { return d.full.Load() && d.free.Load() < d.rese
 
 // watch checks the free space until ctx is canceled, and calls report with the level each time.
 func (d *disk) watch(ctx context.Context, report func(placement.Room)) {
-	tick := ctxtime.NewTicker(diskInterval)
-	defer tick.Stop()
-	for {
-		report(d.level())
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			if err := d.refresh(); err != nil {
-				d.log.Error("cannot read free disk space", "err", err)
-			}
+	report(d.level())
+	for range job.Every(ctx, diskInterval) {
+		if err := d.refresh(); err != nil {
+			job.Fail(ctx, err)
+			d.log.Error("cannot read free disk space", "err", err)
 		}
+		report(d.level())
 	}
 }
 

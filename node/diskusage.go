@@ -67,19 +67,17 @@ func (d *disk) record(now time.Time) {
 	}
 }
 
-// startDiskHistory loads the history that the forecast is based on, and keeps it up to date.
-func (n *Node) startDiskHistory() {
+func (n *Node) loadDiskHistory() {
 	var saved []forecast.Sample
 	if err := n.readStateFile(diskHistoryName, &saved); err != nil {
 		n.log.Warn("cannot load the history of free disk space; starting again", "err", err)
 		saved = nil
 	}
 	n.disk.history.Store(&saved)
-	n.background.Go(func() { n.runDiskHistory(n.work) })
 }
 
-func (n *Node) runDiskHistory(ctx context.Context) {
-	n.saveStateFile(ctx, diskHistoryName, forecast.Interval, func() ([]byte, error) {
+func (n *Node) runDiskHistory(ctx context.Context, tick <-chan time.Time) {
+	n.saveStateFile(ctx, diskHistoryName, tick, func() ([]byte, error) {
 		if ctx.Err() == nil { // frequent restarts must not crowd out the older samples
 			n.disk.record(time.Now())
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/dnsd"
-	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/membership"
 )
 
@@ -92,11 +92,11 @@ func (n *Node) newDNS() (err error) {
 	}
 	self, _ := n.cfg.DNS.public() // validated at startup
 	n.publish(self)
-	n.background.Go(func() {
-		for ctxtime.Sleep(n.work, publicInterval) {
+	n.runPublisher = func(ctx context.Context) {
+		for range job.Every(ctx, publicInterval) {
 			n.publish(self)
 		}
-	})
+	}
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/job"
 )
 
 // minShardDivisor is the least number of replicas that a node plans for, unless the cluster has fewer
@@ -61,9 +62,11 @@ func (n *Node) followShards(ctx context.Context) {
 		g := e.directory.Growth()
 		if divisor := shardDivisor(n.assignedShards(g), g.Target()); divisor != last {
 			last = divisor
-			sizes := n.memory.engineSizes(divisor)
-			e.host.LimitNewGroups(sizes.inflight, sizes.apply)
-			e.replicas.Resize(sizes.shardCache, sizes.mailboxes)
+			job.Do(ctx, func() {
+				sizes := n.memory.engineSizes(divisor)
+				e.host.LimitNewGroups(sizes.inflight, sizes.apply)
+				e.replicas.Resize(sizes.shardCache, sizes.mailboxes)
+			})
 		}
 		select {
 		case <-ctx.Done():

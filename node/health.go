@@ -87,7 +87,7 @@ func (n *Node) startProbe(context.Context) error {
 	n.probe = probe.New(probe.Config{
 		Self: n.dataDir.ID, Links: n.links, Member: n.member, Host: n.engine.host, Directory: n.engine.directory, Ready: n.readyErr, Logger: n.log,
 	})
-	n.background.Go(func() { n.probe.Run(n.work) })
+	n.startJobs(afterProbe)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey/delivery/filter"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/junk"
 	"github.com/covey-mail/covey/mailbox"
@@ -59,7 +60,8 @@ func (n *Node) runJunkExpiry(ctx context.Context) {
 				continue
 			}
 			last[id] = time.Now()
-			if err := n.engine.junk.Expire(ctx, id); err != nil && ctx.Err() == nil {
+			err := job.Try(ctx, func(ctx context.Context) error { return n.engine.junk.Expire(ctx, id) })
+			if err != nil && ctx.Err() == nil {
 				n.log.Warn("cannot expire messages in Junk; will retry", "shard", uint32(id), "err", err)
 			}
 		}

@@ -4,10 +4,8 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/node/keys"
 	"github.com/covey-mail/covey/outbound/mx"
 	"github.com/covey-mail/covey/outbound/publish"
@@ -22,11 +20,6 @@ func (n *Node) newKeys() {
 			return leader == n.dataDir.ID
 		},
 	})
-}
-
-// runKeys runs the key manager until ctx is canceled.
-func (n *Node) runKeys(ctx context.Context) {
-	n.keys.Run(ctx, ctxtime.Tick(ctx, time.Second))
 }
 
 // published reports whether a DKIM key's record is in DNS. A node with outbound mail disabled makes

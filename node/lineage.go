@@ -53,7 +53,7 @@ func (n *Node) checkHistory(ctx context.Context) error {
 		return errAborted
 	}
 	n.engine.host.ReleaseSoleVoters()
-	n.background.Go(func() { checker.Watch(n.work) })
+	n.startJobs(afterHistory)
 	return nil
 }
 

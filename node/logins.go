@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
 	"github.com/covey-mail/covey/node/cluster"
@@ -98,7 +99,7 @@ func onSignal(ctx context.Context, wake <-chan struct{}, interval time.Duration,
 		case <-ctx.Done():
 			return
 		case <-wake:
-			fn()
+			job.Do(ctx, fn)
 		}
 		if !ctxtime.Sleep(ctx, interval) {
 			return
@@ -113,7 +114,6 @@ func (n *Node) startLogon() (err error) {
 	n.history = history.New(history.Config{
 		Path: n.dataDir.Path("logons.db"), FS: n.sys.FS, VFS: n.sys.VFS, Room: n.disk.checkSpace, Logger: n.cfg.Logger,
 	})
-	n.background.Go(func() { n.history.Run(n.work) })
 	n.logon, err = logon.New(logon.Config{
 		Directory: n.engine.directory, Reload: n.accounts.Reload, Logger: n.cfg.Logger, SaltKey: n.links.SaltKey, Ended: n.logonsEnded, Share: n.sharer.put,
 		History: n.history, CachedPasswords: n.memory.cachedPasswords(),
@@ -158,7 +158,7 @@ func (n *Node) recheckSessions(ctx context.Context) {
 }
 
 // newAccountSource creates the client for the SQL account database. The client and the directory depend
-// on each other: the directory is created with the client, and openAccounts completes the link.
+// on each other: the directory is created with the client, and startServices completes the link.
 func (n *Node) newAccountSource() *sqluser.Service {
 	n.accounts = sqluser.New(sqluser.Config{
 		Secrets: n.links.OwnSecrets, Logger: n.cfg.Logger, Online: n.online, HandOver: n.handOver,
@@ -169,17 +169,6 @@ func (n *Node) newAccountSource() *sqluser.Service {
 	})
 	n.metrics.MustRegister(n.accounts.Collectors()...)
 	return n.accounts
-}
-
-// openAccounts enables database lookups. It must run before the listeners open, or valid users
-// would be rejected as unknown.
-func (n *Node) openAccounts() {
-	n.accounts.Open(n.engine.directory)
-	n.background.Go(func() {
-		tick := time.NewTicker(sqluser.RefreshInterval)
-		defer tick.Stop()
-		n.accounts.Run(n.work, tick.C)
-	})
 }
 
 // online returns the accounts that have a session on this node.

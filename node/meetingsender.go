@@ -1,27 +1,18 @@
 package node
 
 import (
-	"context"
-	"sync"
 	"time"
 
 	"github.com/covey-mail/covey/internal/calendar/meetingmail"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/submission"
 )
 
-// newMeetingSender creates the services that send and receive invitations, and returns the function that runs them.
-func newMeetingSender(n *Node) (run func(context.Context)) {
+// newMeetingSender creates the services that send and receive invitations.
+func newMeetingSender(n *Node) {
 	n.meetingSender = meetingmail.NewSender(meetingSenderConfig(n))
 	n.metrics.MustRegister(n.meetingSender.Collectors()...)
-	receiver := meetingmail.NewReceiver(n.meetingSender, n.memory.requests)
-	n.metrics.MustRegister(receiver.Collectors()...)
-	return func(ctx context.Context) {
-		var wg sync.WaitGroup
-		wg.Go(func() { receiver.Run(ctx, ctxtime.Tick(ctx, repliesInterval)) })
-		n.meetingSender.Run(ctx, ctxtime.Tick(ctx, repliesInterval))
-		wg.Wait()
-	}
+	n.meetingReceiver = meetingmail.NewReceiver(n.meetingSender, n.memory.requests)
+	n.metrics.MustRegister(n.meetingReceiver.Collectors()...)
 }
 
 func meetingSenderConfig(n *Node) meetingmail.Config {

@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/internal/socketmap"
 	"github.com/covey-mail/covey/logon"
@@ -185,7 +186,7 @@ func (p *lmtpAddrs) run(ctx context.Context, n *Node) {
 	defer tick.Stop()
 	for {
 		p.set(n.dataDir.ID, n.remoteLMTP())
-		p.refresh(ctx, n)
+		job.Do(ctx, func() { p.refresh(ctx, n) })
 		select {
 		case <-ctx.Done():
 			return

@@ -28,8 +28,8 @@ func (n *Node) loadPolicies() {
 }
 
 // runPolicies keeps the file up to date until ctx is canceled.
-func (n *Node) runPolicies(ctx context.Context) {
-	n.saveStateFile(ctx, policiesName, policiesInterval, func() ([]byte, error) { return encodePolicies(n.policies.Entries()) })
+func (n *Node) runPolicies(ctx context.Context, tick <-chan time.Time) {
+	n.saveStateFile(ctx, policiesName, tick, func() ([]byte, error) { return encodePolicies(n.policies.Entries()) })
 }
 
 // encodePolicies encodes the policies whose mode is "enforce", as many as fit in the file.

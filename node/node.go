@@ -1,6 +1,6 @@
 // Package node starts and stops a Covey node. It assembles the storage engine, the services and the
 // protocol servers, and manages the data directory, disk space and listeners. Start and Stop
-// document the order.
+// document the order, and jobs.go lists the background work.
 //
 // Package node/cluster implements cluster membership, and node/control the administrative
 // operations. There is no global state, so several nodes can run in one process. The configuration
@@ -23,6 +23,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/bytesize"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/control"
@@ -71,6 +72,7 @@ type Node struct {
 	restoring bool         // only the engine runs; see Restore
 
 	ready      atomic.Bool // Start has returned and Stop has not been called
+	jobs       job.Set     // see jobsAt
 	background sync.WaitGroup
 	work       context.Context // canceled to stop the background goroutines
 	cancelWork context.CancelFunc
@@ -119,7 +121,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	}
 	n.cfg.Limits.SegmentSize = cmp.Or(sys.SegmentSize, cfg.Limits.SegmentSize)
 	n.work, n.cancelWork = context.WithCancel(context.Background())
-	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), machineInfo())
+	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), machineInfo(), &n.jobs)
 	n.memory = newBudgets(cfg.Limits.MemoryLimit())
 	n.warnIfAboveCgroup()
 	n.metrics.MustRegister(n.memory.collectors()...)
@@ -130,7 +132,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 		n.startup.announce("comparing its history with the other nodes'"), n.checkHistory, n.watchMembership,
 		n.startup.announce("waiting for the shards to have leaders"), n.elect, n.finishRecovery, n.holdWithoutStandby,
 		n.startup.announce("starting its services"), n.bootstrap, n.startGossip,
-		n.startServices, n.startProbe, n.startAdmin, n.startServers, n.startMember, n.startRenewal, n.startReplacer,
+		n.startServices, n.startProbe, n.startAdmin, n.startServers, n.startMember, n.startRenewal,
 	} {
 		if err := step(ctx); err != nil {
 			stopErr := n.halt(n.log.Debug) // log quietly, so that the error stands out
@@ -316,8 +318,8 @@ func (n *Node) startGossip(ctx context.Context) error {
 }
 
 func (n *Node) startMember(ctx context.Context) error {
-	n.member.Start(ctx)
-	n.background.Go(func() { n.watchPartner(n.work) })
+	n.member.Start(n.jobs.Context(ctx))
+	n.startJobs(afterMember)
 	return nil
 }
 

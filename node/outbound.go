@@ -17,7 +17,6 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/hostport"
 	"github.com/covey-mail/covey/internal/listfile"
@@ -112,7 +111,7 @@ func (n *Node) newResolver() (*mx.Resolver, error) {
 }
 
 // runOutbound delivers outbound mail until ctx is canceled.
-func (n *Node) runOutbound(ctx context.Context) {
+func (n *Node) runOutbound(ctx context.Context, tick <-chan time.Time) {
 	var checked sync.WaitGroup // loading the root certificates must not delay the first mail
 	defer checked.Wait()
 	checked.Go(func() {
@@ -120,7 +119,7 @@ func (n *Node) runOutbound(ctx context.Context) {
 			n.log.Error("TLS certificates cannot be verified: mail for domains with MTA-STS or for an authenticated smarthost is deferred", "err", err)
 		}
 	})
-	n.outbound.Run(ctx, ctxtime.Tick(ctx, outboundInterval))
+	n.outbound.Run(ctx, tick)
 }
 
 // outboundEnabled reports whether users can send outbound mail through this node.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/lineage"
@@ -130,7 +131,7 @@ func (n *Node) endHold(ctx context.Context) {
 // ctx ends. A takeover reports the last response.
 func (n *Node) watchPartner(ctx context.Context) {
 	defer n.agent.SaveContact()
-	for range ctxtime.NowAndEvery(ctx, partnerInterval) {
+	for range job.NowAndEvery(ctx, partnerInterval) {
 		roles := n.engine.directory.Standbys()
 		partner := roles.Pair.Partner(n.dataDir.ID)
 		other := partner

@@ -8,6 +8,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/restorehold"
 	"github.com/covey-mail/covey/node/route"
 	"github.com/covey-mail/covey/storage"
@@ -52,8 +53,7 @@ func (n *Node) admitToShard(ctx context.Context, id covey.ShardID) error {
 // shards that this node leads, so that a node is normally usable as soon as it is ready.
 func (n *Node) startRenewal(ctx context.Context) error {
 	const timeout = 5 * time.Second
-	n.background.Go(func() { n.runRenewal(n.work) })
-	n.background.Go(func() { n.trackMoves(n.work) })
+	n.startJobs(afterAll)
 	for waited := time.Duration(0); waited < timeout && slices.ContainsFunc(n.ledShards(), n.mustRenew); waited += renewPollInterval {
 		if !ctxtime.Sleep(ctx, renewPollInterval) {
 			return ctx.Err()
@@ -73,10 +73,12 @@ func (n *Node) runRenewal(ctx context.Context) {
 	})
 	var logged time.Time
 	for {
-		err := n.beginRequestedRenewal(ctx)
-		if err == nil {
-			err = n.renewLedShards(ctx)
-		}
+		err := job.Try(ctx, func(ctx context.Context) error {
+			if err := n.beginRequestedRenewal(ctx); err != nil {
+				return err
+			}
+			return n.renewLedShards(ctx)
+		})
 		if err != nil && ctx.Err() == nil && time.Since(logged) >= time.Minute {
 			logged = time.Now()
 			n.log.Warn("cannot renew UIDVALIDITY yet; retrying", "err", err)

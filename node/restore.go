@@ -111,7 +111,6 @@ func (n *Node) startForRestore(ctx context.Context, secrets []peer.Secret) (err 
 			return err
 		}
 	}
-	n.background.Go(func() { n.watchDisk(n.work) })
 	return n.startCompactor()
 }
 

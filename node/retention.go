@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/node/retention"
@@ -44,8 +43,8 @@ func (n *Node) outOfSpace(id covey.ShardID) bool {
 	return n.member.ShardRoom(id) != nil && len(fit) <= len(voters)/2
 }
 
-// startPurger starts purging deleted mail in the shards that this node leads.
-func (n *Node) startPurger() {
+// newPurger creates the service that purges deleted mail.
+func (n *Node) newPurger() *retention.Purger {
 	e, compactInterval := &n.engine, time.Duration(n.cfg.Limits.CompactEvery)
 	p := retention.New(retention.Config{
 		Shards: e.shards, Directory: e.directory, Led: n.ledShards, Low: n.outOfSpace, Now: time.Now, Logger: n.cfg.Logger,
@@ -55,7 +54,5 @@ func (n *Node) startPurger() {
 		StepInterval:  2 * compactInterval, // a segment may need one pass for a checkpoint and one for its removal
 	})
 	n.metrics.MustRegister(p.Collectors()...)
-	n.background.Go(func() {
-		p.Run(n.work, ctxtime.Tick(n.work, min(compactInterval, maxPurgeInterval)))
-	})
+	return p
 }

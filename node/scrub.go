@@ -15,9 +15,8 @@ const (
 	saveScrubInterval = 10 * time.Minute
 )
 
-// runScrubber scrubs, and saves the position. A pass over a large store takes a week or more, so a
-// node that started over after every restart might never read its newer mail.
-func (n *Node) runScrubber(ctx context.Context) {
+// loadScrubPosition lets the scrubber resume the pass that a restart interrupted.
+func (n *Node) loadScrubPosition() {
 	s := n.engine.scrubber
 	var saved storage.ScrubPosition
 	if err := n.readStateFile(scrubName, &saved); err != nil {
@@ -25,8 +24,8 @@ func (n *Node) runScrubber(ctx context.Context) {
 	} else {
 		s.Resume(saved)
 	}
-	n.background.Go(func() {
-		n.saveStateFile(ctx, scrubName, saveScrubInterval, func() ([]byte, error) { return json.Marshal(s.Position()) })
-	})
-	s.Run(ctx)
+}
+
+func (n *Node) saveScrubPosition(ctx context.Context, tick <-chan time.Time) {
+	n.saveStateFile(ctx, scrubName, tick, func() ([]byte, error) { return json.Marshal(n.engine.scrubber.Position()) })
 }

@@ -35,7 +35,6 @@ func (n *Node) senderCheck() (inbound.Check, error) {
 		Signals: n.engine.directory.SpamSignals, Local: n.engine.directory.Local, Exempt: n.engine.junk.IsForwarder,
 	})
 	n.metrics.MustRegister(checker.Collector())
-	n.background.Go(func() { checker.Run(n.work) })
 	n.senderAuth = checker
 	return checker, nil
 }

@@ -80,8 +80,7 @@ func (n *Node) startServers(context.Context) error {
 	n.links.ServeSessions(imapd.Service, n.servers.imap.Resume)
 	n.links.ServeSessions(pop3d.Service, n.servers.pop3.Resume)
 	n.links.ServeSessions(managesieved.Service, n.servers.sieve.Resume)
-	n.background.Go(func() { n.recheckSessions(n.work) })
-	n.background.Go(func() { n.servers.prober.run(n.work, n.servers.imap.Probe, n.sharer.broadcast) })
+	n.startJobs(afterServers)
 	open, err := n.openListeners()
 	if err != nil {
 		return err
@@ -100,9 +99,7 @@ func (n *Node) startServers(context.Context) error {
 		}
 	}
 	n.serveHealth()
-	if len(n.cfg.Listen.Socketmap) > 0 {
-		n.background.Go(func() { n.lmtp.run(n.work, n) })
-	}
+	n.startJobs(afterListeners)
 	return nil
 }
 

@@ -20,9 +20,12 @@ import (
 	"github.com/covey-mail/covey/logon/history"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/acme"
+	"github.com/covey-mail/covey/node/backups"
 	"github.com/covey-mail/covey/node/control"
+	"github.com/covey-mail/covey/node/internal/pickup"
 	"github.com/covey-mail/covey/node/internal/sendlimit"
 	"github.com/covey-mail/covey/node/keys"
+	"github.com/covey-mail/covey/node/stats"
 	"github.com/covey-mail/covey/outbound"
 	"github.com/covey-mail/covey/outbound/mtasts"
 	"github.com/covey-mail/covey/sqluser"
@@ -37,7 +40,8 @@ type services struct {
 	describer *mailbox.Describer
 	replier   *filter.Replier // vacation replies
 
-	meetingSender *meetingmail.Sender
+	meetingSender   *meetingmail.Sender
+	meetingReceiver *meetingmail.Receiver
 
 	outbound   *outbound.Service
 	sendLimits *sendlimit.Service
@@ -52,6 +56,13 @@ type services struct {
 	revoked    chan struct{} // signaled when logins are revoked
 	senderAuth *auth.Checker
 	clamd      *clamd.Check // nil without [inbound] clamd
+
+	backups      *backups.Service
+	hostMail     *pickup.Service
+	charts       *stats.Recorder
+	runACME      func(context.Context, <-chan time.Time)
+	runSetup     func(context.Context)
+	runPublisher func(context.Context) // nil without [dns]
 
 	startedControl  atomic.Pointer[control.Server]   // Node.control, for goroutines that start before it is set
 	startedDelivery atomic.Pointer[delivery.Service] // the same for Node.delivery
@@ -93,7 +104,7 @@ func (n *Node) startServices(context.Context) error {
 	e.queue.Store(n.queue)
 	n.newDescriber()
 	n.newReplier()
-	runMeetingSender := newMeetingSender(n)
+	newMeetingSender(n)
 	if err := n.newOutbound(); err != nil {
 		return err
 	}
@@ -102,16 +113,10 @@ func (n *Node) startServices(context.Context) error {
 	}
 	n.metrics.MustRegister(e.directory.Metrics().Collectors()...)
 	n.metrics.MustRegister(n.logon.Metrics().Collectors()...)
-	n.openAccounts()
-	for _, work := range []func(context.Context){
-		n.watchDisk, n.mailLog.Run, n.runConfirmations, n.runQueue, n.runOutbound, n.runPolicies, n.runRetries, n.runKeys, n.runScrubber, n.sharer.run,
-		e.mailboxes.RunIndexer, n.runDescriber, n.runRecents, n.runReplier, n.runJunkExpiry, n.sendLimits.Run, n.newWaker().run, e.warner.Run,
-		runMeetingSender,
-	} {
-		n.background.Go(func() { work(n.work) })
-	}
-	n.startPurger()
+	n.accounts.Open(e.directory)
+	n.loadScrubPosition()
 	n.startSpamFilter()
+	n.startJobs(afterServices)
 	return n.startCompactor()
 }
 
@@ -127,40 +132,32 @@ func (n *Node) hostnames() []string {
 // batched with.
 const confirmInterval = 500 * time.Millisecond
 
-func (n *Node) runConfirmations(ctx context.Context) {
-	n.delivery.Run(ctx, ctxtime.Tick(ctx, confirmInterval))
-}
-
 // saveRecentsInterval is how often this node's \Recent state is replicated.
 const saveRecentsInterval = 10 * time.Second
-
-func (n *Node) runRecents(ctx context.Context) {
-	n.engine.mailboxes.SaveRecents(ctx, ctxtime.Tick(ctx, saveRecentsInterval))
-}
 
 // startCompactor starts reclaiming the disk space of deleted mail.
 func (n *Node) startCompactor() error {
 	e := &n.engine
-	tick := ctxtime.NewTicker(time.Duration(n.cfg.Limits.CompactEvery))
 	m := storage.NewCompactorMetrics()
 	c, err := storage.NewCompactor(storage.CompactorConfig{
 		Log: e.log, Shards: e.replicas.Placers, Damaged: e.scrubber.Suspect, Checkpoint: e.host.Checkpoint,
 		ProposeNoop: n.proposeNoop, Space: n.compactionSpace, NeedSpace: n.disk.compactionNeeds.Store, Reclaiming: n.disk.lendStartReserve,
 		Compression: e.directory.Compression, CompressAfter: time.Duration(n.cfg.Limits.CompressAfter),
-		Tick: tick.C, Metrics: m, Logger: n.cfg.Logger,
+		Tick: ctxtime.Tick(n.work, time.Duration(n.cfg.Limits.CompactEvery)), Metrics: m, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return err
 	}
 	e.compactor = c
 	n.metrics.MustRegister(m.Collectors()...)
-	n.background.Go(func() {
-		defer tick.Stop()
-		if err := c.Run(n.work); err != nil {
-			n.log.Error("compaction stopped", "err", err)
-		}
-	})
+	n.startJobs(afterCompactor)
 	return nil
+}
+
+func (n *Node) runCompactor(ctx context.Context) {
+	if err := n.engine.compactor.Run(ctx); err != nil {
+		n.log.Error("compaction stopped", "err", err)
+	}
 }
 
 // describeInterval is how often the shards that this node leads are checked for messages that have
@@ -176,10 +173,6 @@ func (n *Node) threadingSupported() bool {
 func (n *Node) newDescriber() {
 	n.describer = mailbox.NewDescriber(mailbox.DescriberConfig{Mailboxes: n.engine.mailboxes, Propose: n.proposeIn, Logger: n.cfg.Logger})
 	n.metrics.MustRegister(n.describer.Collectors()...)
-}
-
-func (n *Node) runDescriber(ctx context.Context) {
-	n.describer.Run(ctx, ctxtime.Tick(ctx, describeInterval))
 }
 
 // repliesInterval is how often the shards that this node leads are checked for pending vacation
@@ -203,8 +196,4 @@ func (n *Node) newReplier() {
 		},
 	})
 	n.metrics.MustRegister(n.replier.Collectors()...)
-}
-
-func (n *Node) runReplier(ctx context.Context) {
-	n.replier.Run(ctx, ctxtime.Tick(ctx, repliesInterval))
 }

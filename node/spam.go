@@ -50,7 +50,7 @@ func (n *Node) addCorrespondents(ctx context.Context, id covey.AccountID, to []c
 	return e.junk.AddCorrespondents(ctx, e.mailboxes.Account(a.ID, a.Shard, 0), to)
 }
 
-// startSpamFilter starts learning and scoring, unless rspamd replaces the built-in filter.
+// startSpamFilter connects the built-in filter, which learns unless rspamd replaces it.
 func (n *Node) startSpamFilter() {
 	f := n.engine.spam
 	n.metrics.MustRegister(f.Collectors()...)
@@ -60,6 +60,4 @@ func (n *Node) startSpamFilter() {
 		return
 	}
 	n.engine.mailboxes.OnAct(f.Observe)
-	n.background.Go(func() { f.RunLearner(n.work) })
-	n.background.Go(func() { f.RunBuilder(n.work) })
 }

@@ -53,16 +53,12 @@ type restartAsNew struct{}
 func (restartAsNew) Error() string { return "the node must restart to join as a new node" }
 func (restartAsNew) Unwrap() error { return ErrRestart }
 
-// startReplacer starts replacing the dead members that have this node's peer address.
-func (n *Node) startReplacer(context.Context) error {
-	if !n.cfg.Node.StableName {
-		return nil
-	}
+// runReplacer replaces the dead members that have this node's peer address.
+func (n *Node) runReplacer(ctx context.Context) {
 	r := stablename.Replacer{
 		Self: n.dataDir.ID, Links: n.links, Member: n.member, Directory: n.engine.directory, Replace: n.control.ReplaceNode, Logger: n.log,
 	}
-	n.background.Go(func() { r.Run(n.work) })
-	return nil
+	r.Run(ctx)
 }
 
 // validateStableName rejects [node] stable_name on a node whose address is detected, and may be given

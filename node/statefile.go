@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/node/control"
 )
 
@@ -31,25 +32,26 @@ func (n *Node) readStateFile(name string, list any) error {
 }
 
 // saveStateFile writes the result of encode to a file in the data directory whenever it has
-// changed. It checks once per interval, and a last time when ctx is canceled.
-func (n *Node) saveStateFile(ctx context.Context, name string, interval time.Duration, encode func() ([]byte, error)) {
-	tick := ctxtime.NewTicker(interval)
-	defer tick.Stop()
+// changed. It checks on each tick, and a last time when ctx is canceled.
+func (n *Node) saveStateFile(ctx context.Context, name string, tick <-chan time.Time, encode func() ([]byte, error)) {
 	last := []byte("[]") // an empty list needs no file
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-		case <-tick.C:
+		case <-tick:
 		}
-		b, err := encode()
-		if err == nil && !bytes.Equal(b, last) {
-			err = durable.WriteFile(n.sys.FS, n.dataDir.Path(name), b, 0o600)
-		}
-		if err != nil {
-			n.log.Warn("cannot save state file", "file", name, "err", err)
-			continue
-		}
-		last = b
+		job.Do(ctx, func() {
+			b, err := encode()
+			if err == nil && !bytes.Equal(b, last) {
+				err = durable.WriteFile(n.sys.FS, n.dataDir.Path(name), b, 0o600)
+			}
+			if err != nil {
+				job.Fail(ctx, err)
+				n.log.Warn("cannot save state file", "file", name, "err", err)
+				return
+			}
+			last = b
+		})
 	}
 }
 
@@ -83,8 +85,8 @@ func (n *Node) loadRetries() {
 }
 
 // runRetries keeps the file up to date until ctx is canceled.
-func (n *Node) runRetries(ctx context.Context) {
-	n.saveStateFile(ctx, retriesName, retriesInterval, func() ([]byte, error) { return encodeList(n.delivery.Retries()) })
+func (n *Node) runRetries(ctx context.Context, tick <-chan time.Time) {
+	n.saveStateFile(ctx, retriesName, tick, func() ([]byte, error) { return encodeList(n.delivery.Retries()) })
 }
 
 const (
@@ -120,12 +122,12 @@ func savedHostnames(path string) func(covey.NodeID) string {
 }
 
 // runNames keeps the file up to date until ctx is canceled.
-func (n *Node) runNames(ctx context.Context) {
+func (n *Node) runNames(ctx context.Context, tick <-chan time.Time) {
 	// Exchange names right away, because a node that dies can no longer be asked.
 	for pause := time.Second; pause < namesInterval/4; pause *= 2 {
 		if len(n.control.Names(ctx)) == len(n.engine.directory.Nodes()) || !ctxtime.Sleep(ctx, pause) {
 			break
 		}
 	}
-	n.saveStateFile(ctx, namesName, namesInterval, func() ([]byte, error) { return encodeList(n.control.Names(ctx)) })
+	n.saveStateFile(ctx, namesName, tick, func() ([]byte, error) { return encodeList(n.control.Names(ctx)) })
 }

@@ -13,9 +13,8 @@ func (n *Node) registerCharted(list ...prometheus.Collector) {
 	n.charted.MustRegister(list...)
 }
 
-// startStats starts recording the statistics for the console's charts. A node without a console
-// listener also does so, because the charts cover the whole cluster.
-func (n *Node) startStats() *stats.Recorder {
+// openStats registers the disk metrics and loads the history for the console's charts.
+func (n *Node) openStats() *stats.Recorder {
 	n.metrics.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "covey_disk_free_bytes", Help: "Free space on the file system of the data directory."},
 			func() float64 { return float64(n.disk.free.Load()) }),
@@ -23,10 +22,8 @@ func (n *Node) startStats() *stats.Recorder {
 			func() float64 { return float64(n.disk.reserveSize) }),
 		newDiskUsageMetrics(n.diskUsage),
 	)
-	n.startDiskHistory()
-	r := stats.Open(stats.Config{
+	n.loadDiskHistory()
+	return stats.Open(stats.Config{
 		Metrics: n.charted, DiskFree: n.disk.free.Load, Room: n.disk.checkSpace, FS: n.sys.FS, File: n.dataDir.Path("stats.json"), Logger: n.log,
 	})
-	n.background.Go(func() { r.Run(n.work) })
-	return r
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	nodejob "github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -39,6 +40,7 @@ type dispatcher struct {
 	mu      sync.Mutex                    // guards the fields below
 	led     map[covey.ShardID]*leaderTerm // nil after run has returned
 	running bool                          // no pass starts until this is true
+	failed  func(error)                   // set by run
 	passes  sync.WaitGroup
 	failing routeFailures // as of the last poll
 }
@@ -121,9 +123,10 @@ func (d *dispatcher) reopen() {
 func (d *dispatcher) run(ctx context.Context, tick <-chan time.Time) {
 	d.mu.Lock()
 	d.running = true
+	d.failed = func(err error) { nodejob.Fail(ctx, err) }
 	d.mu.Unlock()
 	for ctx.Err() == nil {
-		d.poll()
+		nodejob.Do(ctx, d.poll)
 		select {
 		case <-ctx.Done():
 		case <-tick:
@@ -199,6 +202,9 @@ func (d *dispatcher) startPassLocked(t *leaderTerm, state *passState, pass func(
 				d.cfg.Logger.Warn("cannot process the shard's outbound queue", "shard", uint32(t.shard), "err", err)
 			}
 			d.mu.Lock()
+			if d.failed != nil && t.ctx.Err() == nil {
+				d.failed(err)
+			}
 			again = state.again && t.ctx.Err() == nil
 			state.busy, state.again, state.failed = again, false, err != nil
 			d.mu.Unlock()

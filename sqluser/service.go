@@ -13,6 +13,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/internal/textedit"
@@ -113,7 +114,7 @@ func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 		}
 	}()
 	for {
-		err := s.runLeaderTasks(ctx)
+		err := job.Try(ctx, s.runLeaderTasks)
 		if ctx.Err() == nil {
 			s.report(domainsTask, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -142,7 +143,10 @@ func NewCompactor(cfg CompactorConfig) (*Compactor, error) {
 func (c *Compactor) Run(ctx context.Context) error {
 	var rest <-chan time.Time // fires when the next segment may be compressed; nil if none is due
 	var idleUntil time.Time
-	err := c.exclusively(ctx, c.measure)
+	pass := func(work func() error) error {
+		return job.Try(ctx, func(ctx context.Context) error { return c.exclusively(ctx, work) })
+	}
+	err := pass(c.measure)
 	for {
 		if logErr := c.cfg.Log.Err(); logErr != nil {
 			return fmt.Errorf("compact: %w", logErr)
@@ -155,7 +159,7 @@ func (c *Compactor) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-c.cfg.Tick:
-			err = c.exclusively(ctx, func() error {
+			err = pass(func() error {
 				if _, short := c.cfg.Space(); !short && c.cfg.Now().Before(idleUntil) {
 					return nil
 				}
@@ -169,7 +173,7 @@ func (c *Compactor) Run(ctx context.Context) error {
 				return err
 			})
 		case <-rest:
-			err = c.exclusively(ctx, func() error {
+			err = pass(func() error {
 				start := time.Now()
 				err := c.compressNext(ctx)
 				switch {

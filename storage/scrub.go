@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -107,7 +108,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 				at.Last = info.Number
 			}
 		}
-		s.pass(ctx, at)
+		job.Do(ctx, func() { s.pass(ctx, at) })
 		s.wait(ctx, min(s.cfg.Every-time.Since(at.Began), s.cfg.Every)) // the clock may have been set back
 	}
 }
@@ -284,6 +285,7 @@ func (s *Scrubber) handleCorrupt(ctx context.Context, p suspect, cause error) {
 	if err == nil || ctx.Err() != nil || errors.Is(err, covey.NotFound) { // repaired, or deleted in the meantime
 		return
 	}
+	job.Fail(ctx, err)
 	if s.unrepaired++; s.unrepaired <= maxLoggedCorrupt {
 		s.cfg.Logger.Error("cannot repair a corrupt message body", "shard", uint32(p.shard), "body", uint64(p.body), "damage", cause, "err", err)
 	}

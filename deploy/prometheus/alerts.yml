@@ -373,6 +373,13 @@ groups:
         annotations:
           summary: 'Many logins are being rate-limited'
           description: 'The log shows the accounts and client addresses.'
+      - alert: CoveyJobFailing
+        expr: covey_job_failing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The background job {{ $labels.name }} keeps failing on {{ $labels.instance }}'
+          description: 'covey status shows the latest error.'
       - alert: CoveyPanic
         expr: >-
           increase(covey_panics_total[1h]) > 0

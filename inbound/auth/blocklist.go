@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/outbound/mx"
 )
 
@@ -179,7 +179,7 @@ func (c *Checker) Collector() prometheus.Collector { return c.blocklists.gauge }
 // Run probes the blocklists regularly until ctx is canceled, so that the operator learns of a list
 // that has stopped listing anything.
 func (c *Checker) Run(ctx context.Context) {
-	for range ctxtime.NowAndEvery(ctx, probeInterval) {
+	for range job.NowAndEvery(ctx, probeInterval) {
 		for i := range c.blocklists.lists {
 			c.blocklists.probe(&querier{ctx: ctx, resolver: c.resolver}, i)
 		}

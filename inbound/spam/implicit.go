@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -68,7 +69,12 @@ func (s *Service) runCollector(ctx context.Context) {
 		case <-poll.C:
 		}
 		began := time.Now()
-		if learned, err := s.collect(ctx); err != nil && ctx.Err() == nil {
+		learned := 0
+		err := job.Try(ctx, func(ctx context.Context) (err error) {
+			learned, err = s.collect(ctx)
+			return err
+		})
+		if err != nil && ctx.Err() == nil {
 			s.log.Info("cannot learn from read mail; will retry", "err", err)
 			ctxtime.Sleep(ctx, maxPause)
 		} else if learned == 0 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/uidset"
@@ -89,7 +90,7 @@ func (s *Service) RunLearner(ctx context.Context) {
 			return
 		case <-s.acted:
 		}
-		s.learnQueued(ctx)
+		job.Do(ctx, func() { s.learnQueued(ctx) })
 		ctxtime.Sleep(ctx, learnPause)
 	}
 }
@@ -102,6 +103,7 @@ func (s *Service) learnQueued(ctx context.Context) {
 	for id, b := range backlogs {
 		if err := s.learn(ctx, b); err != nil && ctx.Err() == nil {
 			s.metrics.dropped.Add(float64(b.size))
+			job.Fail(ctx, err)
 			s.log.Info("spam lessons not stored", "account", id, "err", err)
 		}
 		s.queueMu.Lock()

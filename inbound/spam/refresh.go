@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 )
 
 const (
@@ -74,7 +75,10 @@ func (s *Service) RunBuilder(ctx context.Context) {
 	for retry := minPause; ; {
 		began := time.Now()
 		if s.cfg.Supported() {
-			s.refresh(ctx)
+			job.Do(ctx, func() {
+				s.refresh(ctx)
+				job.Fail(ctx, s.state.Load().Err)
+			})
 		}
 		if s.state.Load().Err != nil && s.cfg.Supported() {
 			if !ctxtime.Sleep(ctx, retry) {

@@ -30,6 +30,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/job"
 )
 
 const (
@@ -281,7 +282,7 @@ func (l *Log) Run(ctx context.Context) {
 		case <-tick.C:
 		case <-l.full:
 		}
-		l.flush()
+		job.Do(ctx, func() { job.Fail(ctx, l.flush()) })
 	}
 }
 
@@ -300,11 +301,11 @@ func (l *Log) Close() {
 }
 
 // flush writes the pending changes, unless the disk is full.
-func (l *Log) flush() {
+func (l *Log) flush() error {
 	l.dbMu.Lock()
 	defer l.dbMu.Unlock()
 	if l.cfg.Room() != nil {
-		return
+		return nil
 	}
 	l.mu.Lock()
 	changes := l.pending
@@ -313,7 +314,7 @@ func (l *Log) flush() {
 	}
 	l.mu.Unlock()
 	if len(changes) == 0 {
-		return
+		return nil
 	}
 	err := l.withDB(func(db *database) error {
 		if err := db.write(changes); err != nil {
@@ -328,6 +329,7 @@ func (l *Log) flush() {
 		l.cfg.Logger.Warn("cannot write login history; entries are being dropped", "path", l.cfg.Path, "err", err)
 	}
 	l.failing = err != nil
+	return err
 }
 
 // withDB calls f with the database, opening it if necessary. After an error it closes the database,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/autoconfig"
+	nodejob "github.com/covey-mail/covey/internal/job"
 )
 
 const (
@@ -27,7 +28,7 @@ func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 			return
 		case <-tick:
 		}
-		if err := s.maintain(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, covey.Unavailable) {
+		if err := nodejob.Try(ctx, s.maintain); err != nil && ctx.Err() == nil && !errors.Is(err, covey.Unavailable) {
 			s.log.Warn("cannot store the state of the certificates", "err", err)
 		}
 	}

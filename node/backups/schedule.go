@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/directory"
+	nodejob "github.com/covey-mail/covey/internal/job"
 )
 
 const (
@@ -47,7 +48,7 @@ func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 	for {
 		select {
 		case <-tick:
-			sc.step(ctx)
+			nodejob.Do(ctx, func() { sc.step(ctx) })
 			continue
 		case <-ctx.Done():
 		}
@@ -113,6 +114,7 @@ func (s *scheduler) supervise(ctx context.Context, set *setting) bool {
 	if j.err == nil || errors.Is(j.err, context.Canceled) {
 		s.retryDelay, s.retryAt = 0, time.Time{}
 	} else {
+		nodejob.Fail(ctx, j.err)
 		s.retryDelay = min(max(2*s.retryDelay, minRetry), max(j.set.interval(), minRetry), maxRetry)
 		s.retryAt, s.failedWith, s.failedFor = now.Add(s.retryDelay), j.set.Since, j.request
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/compare"
 	"github.com/covey-mail/covey/node/folder"
@@ -149,12 +150,13 @@ func (n *Member) StartGossip(ctx context.Context) error {
 
 // Start starts the background work. ctx limits the first readiness check.
 func (n *Member) Start(ctx context.Context) {
+	jobs := job.SetOf(ctx)
 	n.work.Go(func() { n.followLeaders(n.ctx) })
-	n.work.Go(func() { n.reconciler.Run(n.ctx) })
+	n.work.Go(func() { n.reconciler.Run(jobs.Job(n.ctx, "replica-placement")) })
 	n.work.Go(func() { n.runGrowth(n.ctx) })
-	n.work.Go(func() { n.comparer.Run(n.ctx) })
-	n.work.Go(func() { n.cfg.Quota.Run(n.ctx) })
-	n.work.Go(func() { n.links.WatchSecrets(n.ctx) })
+	n.work.Go(func() { n.comparer.Run(jobs.Job(n.ctx, "replica-comparison")) })
+	n.work.Go(func() { n.cfg.Quota.Run(jobs.Job(n.ctx, "quota-usage")) })
+	n.work.Go(func() { n.links.WatchSecrets(jobs.Job(n.ctx, "secret-file")) })
 	n.directory.Watch(func(directory.Event) { n.LookSoon() })
 	n.work.Go(func() { n.syncLoop(n.ctx) })
 	n.work.Go(func() { n.followPair(n.ctx) })

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/peer"
 )
 
@@ -156,11 +156,12 @@ func (l *Links) WatchSecrets(ctx context.Context) {
 		return
 	}
 	lastLogged := ""
-	for range ctxtime.Every(ctx, secretPollInterval) {
+	for range job.Every(ctx, secretPollInterval) {
 		list, err := peer.ReadSecrets(l.cfg.Folder.FS, l.SecretFile())
 		if err == nil {
 			err = l.useSecrets(list)
 		}
+		job.Fail(ctx, err)
 		switch {
 		case err == nil:
 			lastLogged = ""

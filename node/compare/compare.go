@@ -16,6 +16,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 )
 
 const (
@@ -180,7 +181,7 @@ const shardTimeout = 10 * time.Second
 
 // Run compares replicas periodically until ctx is done.
 func (c *Comparer) Run(ctx context.Context) {
-	for range ctxtime.Every(ctx, c.cfg.Every) {
+	for range job.Every(ctx, c.cfg.Every) {
 		c.round(ctx)
 	}
 }

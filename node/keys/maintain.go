@@ -8,6 +8,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/outbound/sign"
 )
@@ -38,7 +39,7 @@ func (k *Keeper) Run(ctx context.Context, tick <-chan time.Time) {
 			return
 		case <-tick:
 		}
-		switch err := k.maintain(ctx); {
+		switch err := job.Try(ctx, k.maintain); {
 		case err == nil:
 			lastErr = ""
 		case !errors.Is(err, covey.Unavailable) && ctx.Err() == nil && err.Error() != lastErr: // log each error only once

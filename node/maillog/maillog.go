@@ -25,6 +25,7 @@ import (
 
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/job"
 )
 
 const (
@@ -104,7 +105,7 @@ func (l *Log) Run(ctx context.Context) {
 		if !ctxtime.Sleep(ctx, writeDelay) {
 			return
 		}
-		l.flush()
+		job.Do(ctx, func() { job.Fail(ctx, l.flush()) })
 	}
 }
 
@@ -116,7 +117,7 @@ func (l *Log) Close() {
 	l.closeFile()
 }
 
-func (l *Log) flush() {
+func (l *Log) flush() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	l.mu.Lock()
@@ -125,12 +126,14 @@ func (l *Log) flush() {
 	l.mu.Unlock()
 	l.spare = lines
 	if len(lines) == 0 {
-		return
+		return nil
 	}
-	if err := l.append(lines); err != nil {
+	err := l.append(lines)
+	if err != nil {
 		l.dropped.Add(float64(bytes.Count(lines, []byte{'\n'})))
 		l.closeFile()
 	}
+	return err
 }
 
 // append appends lines to the current file. The caller must hold l.writing.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -120,7 +120,7 @@ func (m *Mover) Run(ctx context.Context) {
 	var busy sync.Map // of transfer.Account; an unreachable shard must not delay other accounts
 	var seen map[transfer.Account]observation
 	watched := map[covey.ShardID]context.CancelFunc{}
-	for range ctxtime.Every(ctx, checkInterval) {
+	for range job.Every(ctx, checkInterval) {
 		led := m.cfg.Led()
 		for shard, stop := range watched {
 			if led[shard] == nil {
@@ -144,6 +144,7 @@ func (m *Mover) Run(ctx context.Context) {
 				workers.Go(func() {
 					defer busy.Delete(at)
 					if err := m.resolve(ctx, at.Shard, o.state); err != nil && ctx.Err() == nil {
+						job.Fail(ctx, err)
 						m.cfg.Logger.Warn("cannot finish an interrupted move; will retry", "account", uint64(at.ID), "shard", uint32(at.Shard), "err", err)
 					}
 				})

@@ -25,7 +25,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/recent"
 )
 
@@ -189,7 +189,7 @@ func (b *Board) Scanned(id covey.ShardID) bool {
 
 // Run checks the accounts of the shards that this node leads until ctx is done.
 func (b *Board) Run(ctx context.Context) {
-	for range ctxtime.NowAndEvery(ctx, roundInterval) {
+	for range job.NowAndEvery(ctx, roundInterval) {
 		b.round(ctx, time.Now())
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	nodejob "github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -83,6 +84,7 @@ func (j *job) run(ctx context.Context) {
 			return
 		}
 		if err != nil {
+			nodejob.Fail(ctx, err)
 			j.update(func(r *admin.Rebalance) { r.Waiting = errorText(err) })
 			if !ctxtime.Sleep(ctx, retryInterval) {
 				return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	nodejob "github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/textedit"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -134,7 +135,7 @@ func (s *Service) Run(ctx context.Context) {
 		var again <-chan time.Time
 		if status := s.Status(); status.State == admin.RebalanceRunning {
 			if s.cfg.Leads() {
-				s.lead(ctx, status, changed)
+				nodejob.Do(ctx, func() { s.lead(ctx, status, changed) })
 			}
 			again = time.After(progressInterval)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/placement"
 )
 
@@ -142,7 +143,7 @@ func (r *Reconciler) Run(ctx context.Context) {
 	tick := ctxtime.NewTicker(passInterval)
 	defer tick.Stop()
 	for {
-		r.pass(ctx)
+		job.Do(ctx, func() { r.pass(ctx) })
 		select {
 		case <-ctx.Done():
 			return
@@ -215,6 +216,7 @@ func (r *Reconciler) step(ctx context.Context, action string, id covey.ShardID, 
 	case errors.Is(err, covey.Unavailable), errors.Is(err, covey.Conflict), errors.Is(err, covey.InUse), errors.Is(err, covey.Unknown):
 		r.cfg.Logger.Debug("will retry: "+action, "shard", uint32(id), "err", err)
 	default:
+		job.Fail(ctx, err)
 		r.cfg.Logger.Warn("could not "+action, "shard", uint32(id), "err", err)
 	}
 }

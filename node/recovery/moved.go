@@ -11,8 +11,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/job"
 )
 
 // A node that is down does not learn that its replicas have been moved to other nodes. The shard map
@@ -91,12 +91,13 @@ type Tracker struct {
 
 // Run keeps the record up to date until ctx ends.
 func (t Tracker) Run(ctx context.Context) {
-	for range ctxtime.Every(ctx, trackInterval) {
+	for range job.Every(ctx, trackInterval) {
 		// An older leader would not keep the record up to date.
 		if !t.Leads() || !feature.AccountReferences.On(t.Directory.Level()) {
 			continue
 		}
 		if err := t.update(ctx); err != nil {
+			job.Fail(ctx, err)
 			t.Logger.Debug("will retry: record the replicas that were moved away", "err", err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/internal/autosave"
@@ -116,7 +117,7 @@ func (p *Purger) Run(ctx context.Context, tick <-chan time.Time) {
 			return
 		case <-tick:
 		}
-		if err := p.Pass(ctx); err != nil && ctx.Err() == nil {
+		if err := job.Try(ctx, p.Pass); err != nil && ctx.Err() == nil {
 			p.log.Warn("cannot purge deleted mail; will retry", "err", err)
 		}
 	}

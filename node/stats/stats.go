@@ -21,6 +21,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -75,13 +76,16 @@ func (r *Recorder) Run(ctx context.Context) {
 	savedAt := time.Now()
 	for running := true; running; {
 		running = ctxtime.Sleep(ctx, time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)))
-		p, idle := r.sample(), time.Since(savedAt)
-		if p.Transactions+p.Rejected+p.Junked+p.Sent > 0 || idle >= idleSaveInterval || !running && idle >= time.Minute {
-			if err := r.save(); err != nil {
-				r.cfg.Logger.Warn("cannot save the statistics for the console's charts", "err", err)
+		job.Do(ctx, func() {
+			p, idle := r.sample(), time.Since(savedAt)
+			if p.Transactions+p.Rejected+p.Junked+p.Sent > 0 || idle >= idleSaveInterval || !running && idle >= time.Minute {
+				if err := r.save(); err != nil {
+					job.Fail(ctx, err)
+					r.cfg.Logger.Warn("cannot save the statistics for the console's charts", "err", err)
+				}
+				savedAt = time.Now()
 			}
-			savedAt = time.Now()
-		}
+		})
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/cluster"
 )
@@ -92,6 +93,7 @@ func (s *Service) ReviewLed(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.reviewDue(ctx, s.reviews); err != nil && ctx.Err() == nil {
+		job.Fail(ctx, err)
 		s.cfg.Logger.Warn("cannot check the senders of scheduled messages; will retry", "err", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	nodejob "github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 )
@@ -96,11 +97,14 @@ func (r *runner) run(ctx context.Context) {
 			return
 		case j := <-r.next:
 			detach := context.AfterFunc(ctx, j.cancel)
-			result, err := r.work(j)
-			if j.erase && ctx.Err() == nil { // otherwise the node is stopping, and continues later
-				r.save(Erasure{})
-			}
-			r.finish(j, result, err)
+			nodejob.Do(ctx, func() {
+				result, err := r.work(j)
+				nodejob.Fail(ctx, err)
+				if j.erase && ctx.Err() == nil { // otherwise the node is stopping, and continues later
+					r.save(Erasure{})
+				}
+				r.finish(j, result, err)
+			})
 			detach()
 			j.cancel()
 		}

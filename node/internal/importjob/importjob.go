@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	nodejob "github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/peers"
@@ -76,7 +77,7 @@ func (r *Runner) Run(ctx context.Context) {
 	for {
 		select {
 		case run := <-r.queue:
-			wg.Go(func() { run(ctx) })
+			wg.Go(func() { nodejob.Do(ctx, func() { run(ctx) }) })
 		case <-ctx.Done():
 			return
 		}

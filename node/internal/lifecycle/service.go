@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/node/internal/undelete"
 )
 
@@ -36,7 +36,7 @@ const sweepInterval = 5 * time.Second
 
 // Run runs Steps.Periodic, and purges the removed accounts whose time has passed, until ctx is canceled.
 func (s *Service) Run(ctx context.Context) {
-	for range ctxtime.NowAndEvery(ctx, sweepInterval) {
+	for range job.NowAndEvery(ctx, sweepInterval) {
 		for _, step := range s.cfg.Steps.Periodic {
 			step(ctx)
 		}
@@ -44,6 +44,7 @@ func (s *Service) Run(ctx context.Context) {
 			continue
 		}
 		if err := s.cfg.Undelete.Sweep(ctx); err != nil && ctx.Err() == nil {
+			job.Fail(ctx, err)
 			s.cfg.Logger.Warn("cannot delete the mail of removed accounts; will retry", "err", err)
 		}
 	}

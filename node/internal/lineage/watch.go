@@ -10,7 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 func (c *Checker) Watch(ctx context.Context) {
 	c.serving.Store(true)
 	round := 0
-	for range ctxtime.Every(ctx, watchInterval) {
+	for range job.Every(ctx, watchInterval) {
 		var removed []directory.Node
 		if round%removedRounds == 0 {
 			removed = c.recentlyRemoved()

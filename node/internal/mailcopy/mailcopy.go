@@ -21,6 +21,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	nodejob "github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/service/copier"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -83,7 +84,10 @@ func (s *Service) Run(ctx context.Context) {
 		}
 		if !s.cfg.Leads() {
 			s.jobs = nil
-		} else if err := s.runAll(ctx, time.Now()); err != nil && ctx.Err() == nil {
+			continue
+		}
+		err := nodejob.Try(ctx, func(ctx context.Context) error { return s.runAll(ctx, time.Now()) })
+		if err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("cannot process the copies of mail; will retry", "err", err)
 		}
 	}
@@ -151,6 +155,7 @@ func (j *job) attempt(ctx context.Context) bool {
 		if j.State, j.Problem = directory.CopyWaiting, covey.BoundOf(err, "a mailbox is unavailable"); kind == covey.DiskFull {
 			j.Problem = "the server is out of disk space"
 		}
+		nodejob.Fail(ctx, err)
 		log.Warn("the copy of an account's mail is delayed; will retry", "err", err)
 	}
 	j.retry = time.Now().Add(retryDelay)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/covey-mail/covey/internal/drop"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/pagesize"
 )
 
@@ -141,6 +142,7 @@ func (s *Service) process(ctx context.Context, path string) {
 	case errors.Is(err, drop.ErrInvalid):
 		s.setAside(path, rand.Text()+badSuffix, err)
 	case err != nil:
+		job.Fail(ctx, err)
 		s.setLastErr(err)
 		s.setAside(path, n.deferred(), err)
 	}

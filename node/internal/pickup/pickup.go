@@ -29,6 +29,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/drop"
+	"github.com/covey-mail/covey/internal/job"
 )
 
 const (
@@ -137,7 +138,7 @@ func (s *Service) sendNew(ctx context.Context) {
 			continue
 		}
 		listed = time.Now()
-		s.sendAll(ctx, drop.MessageSuffix)
+		job.Do(ctx, func() { s.sendAll(ctx, drop.MessageSuffix) })
 	}
 }
 
@@ -146,7 +147,7 @@ func (s *Service) retryDeferred(ctx context.Context) {
 	for pause := time.Second; ctxtime.Sleep(ctx, pause); {
 		start := time.Now()
 		if s.maySend() {
-			s.sendAll(ctx, deferredSuffix)
+			job.Do(ctx, func() { s.sendAll(ctx, deferredSuffix) })
 		}
 		pause = retryInterval + min(10*time.Since(start), time.Minute) // a large backlog must not keep the node busy
 	}

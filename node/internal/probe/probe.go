@@ -17,6 +17,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/replica"
 )
@@ -84,7 +85,7 @@ func (p *Probe) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-p.requests:
-			p.check(ctx)
+			job.Do(ctx, func() { p.check(ctx) })
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/automail"
 	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -44,6 +45,7 @@ func (s *Service) notifyUsers(ctx context.Context) {
 	for _, a := range s.cfg.Directory.HeldAccounts() {
 		if h := s.cfg.Directory.SendHold(a.ID); h.Active() && !h.Notified && !a.Migrating && s.cfg.Leads(a.Shard) {
 			if err := s.notify(ctx, a, h); err != nil {
+				job.Fail(ctx, err)
 				s.cfg.Logger.Debug("cannot notify a user of a hold; will retry", "account", a.Address.String(), "err", err)
 			}
 		}

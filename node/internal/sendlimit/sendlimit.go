@@ -25,8 +25,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -209,7 +209,7 @@ func (s *Service) report(ctx context.Context, r report) (res reply) {
 
 // Run reports results and sends notices until ctx is done.
 func (s *Service) Run(ctx context.Context) {
-	for range ctxtime.NowAndEvery(ctx, runInterval) {
+	for range job.NowAndEvery(ctx, runInterval) {
 		s.reportResults(ctx)
 		s.notifyUsers(ctx)
 		s.dropIdleCounters(time.Now())

@@ -15,8 +15,8 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/setupfile"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -53,7 +53,7 @@ func (f *First) Run(ctx context.Context, a *Applier) {
 	ctx = asOperator(ctx, firstCaller)
 	f.lastContact = time.Now()
 	wasPending := false
-	for range ctxtime.NowAndEvery(ctx, pollInterval) {
+	for range job.NowAndEvery(ctx, pollInterval) {
 		// The text is set before any other node can join, but a new node may not have received it yet.
 		if a.catchUp(ctx) != nil {
 			continue
@@ -197,6 +197,7 @@ func (f *First) report(ctx context.Context, failure error) {
 	if failure == nil || ctx.Err() != nil {
 		return
 	}
+	job.Fail(ctx, failure)
 	text := textclean.Line(strings.ReplaceAll(failure.Error(), "\n", "; "), maxErrorText)
 	previous := f.failure.Swap(&text)
 	if previous == nil || *previous != text {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 )
@@ -39,7 +39,7 @@ type Replacer struct {
 // Run replaces predecessors until ctx ends. It keeps no state, so a restart continues the work.
 func (r Replacer) Run(ctx context.Context) {
 	logged := make(map[covey.NodeID]string)
-	for range ctxtime.Every(ctx, retryInterval) {
+	for range job.Every(ctx, retryInterval) {
 		// A disk can be lost again before the first replacement has finished, and then neither can
 		// finish without the other.
 		for _, old := range r.Links.Namesakes(r.Self) {

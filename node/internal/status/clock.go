@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/peers"
 )
@@ -42,8 +43,9 @@ func (s *Service) Clocks() []string {
 
 // WatchClocks compares the nodes' clocks periodically until ctx is canceled.
 func (s *Service) WatchClocks(ctx context.Context) {
+	s.jobs.Store(job.SetOf(ctx))
 	for {
-		s.compareClocks(ctx)
+		job.Do(ctx, func() { s.compareClocks(ctx) })
 		if !ctxtime.Sleep(ctx, time.Duration(max(1, len(s.cfg.Directory.Nodes())/clockQueries))*clockInterval) {
 			return
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/covey-mail/covey/node/internal/peers"
 )
 
-// describePeers describes the nodes of the cluster.
-func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, reports map[covey.NodeID][]admin.Shard) []admin.Peer {
+// describePeers describes the nodes of the cluster, and their failing jobs.
+func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, reports map[covey.NodeID][]admin.Shard) (_ []admin.Peer, jobs []admin.Finding) {
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	var loads map[covey.NodeID]membership.Load
@@ -50,6 +50,7 @@ func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, repor
 			p.Role = "standby"
 		}
 		if m.ID == s.cfg.Self {
+			jobs = append(jobs, jobFindings(p, s.failingJobs())...)
 			load := s.cfg.Load()
 			p.LacksJoin = s.cfg.Settings.LacksJoin
 			p.State = membership.Alive.String()
@@ -76,6 +77,7 @@ func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, repor
 			p.State = "refused"
 			p.Since = since
 		}
+		jobs = append(jobs, jobFindings(p, health[m.ID].FailingJobs)...)
 		p.Disk = usages[m.ID]
 		p.NotReady = health[m.ID].Reason
 		p.Unresponsive = p.State == membership.Alive.String() && reports[m.ID] == nil
@@ -93,15 +95,16 @@ func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, repor
 		}
 		peers = append(peers, p)
 	}
-	return peers
+	return peers, jobs
 }
 
 // A peerHealth is what a node reports about itself to the others. Older versions send only the Health.
 type peerHealth struct {
 	admin.Health
-	LacksJoin bool `json:"lacks_join,omitempty"`
+	LacksJoin   bool              `json:"lacks_join,omitempty"`
+	FailingJobs map[string]string `json:"failing_jobs,omitempty"`
 }
 
 func (s *Service) serveHealth(ctx context.Context, _ admin.Empty) (peerHealth, error) {
-	return peerHealth{Health: s.Health(ctx), LacksJoin: s.cfg.Settings.LacksJoin}, nil
+	return peerHealth{Health: s.Health(ctx), LacksJoin: s.cfg.Settings.LacksJoin, FailingJobs: s.failingJobs()}, nil
 }

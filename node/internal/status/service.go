@@ -6,10 +6,12 @@ package status
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/backups"
@@ -65,6 +67,7 @@ type Config struct {
 // A Service reports on the cluster. It is safe for concurrent use.
 type Service struct {
 	cfg    Config
+	jobs   atomic.Pointer[job.Set] // the node's jobs, from the context of WatchClocks, which is one of them
 	clocks clocks
 }
 

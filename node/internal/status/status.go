@@ -56,7 +56,8 @@ func (s *Service) Status(ctx context.Context, _ admin.Empty) (admin.Status, erro
 	reports := s.cfg.View.Fetch(ctx)
 	querying.Wait()
 	status.Shards = s.cfg.View.Merge(reports)
-	status.Peers = s.describePeers(ctx, status.Shards, reports)
+	var failingJobs []admin.Finding
+	status.Peers, failingJobs = s.describePeers(ctx, status.Shards, reports)
 	addLevels(&status, s.cfg.Directory)
 	status.Problems = s.problems(status.Shards)
 	status.Migrating = s.migrating()
@@ -78,6 +79,9 @@ func (s *Service) Status(ctx context.Context, _ admin.Empty) (admin.Status, erro
 	s.addConflictStatus(&status)
 	addPostmasterWarning(&status)
 	addJournalWarnings(&status)
+	for _, f := range failingJobs {
+		addProblem(&status, f)
+	}
 	if s.cfg.Warnings != nil {
 		for _, f := range s.cfg.Warnings() {
 			addProblem(&status, f)

@@ -8,6 +8,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -85,12 +86,14 @@ func (s *Service) FinishRemovals(ctx context.Context) {
 		case <-s.removals.added:
 		}
 		for len(s.removals.all()) > 0 && ctxtime.Sleep(ctx, moveInterval) {
-			shards := s.cfg.View.All(ctx)
-			for id, p := range s.removals.all() {
-				if s.finishRemoval(ctx, id, p, shards) {
-					s.removals.drop(id, p)
+			job.Do(ctx, func() {
+				shards := s.cfg.View.All(ctx)
+				for id, p := range s.removals.all() {
+					if s.finishRemoval(ctx, id, p, shards) {
+						s.removals.drop(id, p)
+					}
 				}
-			}
+			})
 		}
 	}
 }
@@ -110,6 +113,7 @@ func (s *Service) finishRemoval(ctx context.Context, id covey.NodeID, p *pending
 	}
 	move, err := p.repeat(ctx, p.request)
 	if err != nil && !admin.Temporary(err) {
+		job.Fail(ctx, err)
 		s.cfg.Logger.Warn("cannot remove the drained node; remove it again", "drained", id.String(), "err", err)
 		return true
 	}

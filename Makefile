@@ -10,13 +10,18 @@ ROUNDS ?= 20
 # .ci/run sets this to .ci/record, which notes how to repeat a failed command.
 RECORD ?=
 
-.PHONY: build test race race-servers race-core race-compile check apidiff govulncheck fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests ci-scenarios scenarios scenarios-long browsers pods pods-long chart cover model faulty-imports containers packages release powercut chaos outgrow mutants nightly
+.PHONY: build test test-times race race-servers race-core race-compile check apidiff govulncheck fuzz bench bench-peers bench-rows bench-rows-short bench-cluster long-tests ci-scenarios scenarios scenarios-long browsers pods pods-long chart cover model faulty-imports containers packages release powercut chaos outgrow mutants nightly
 
 build:
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o . ./cmd/covey ./cmd/covey-deliver ./cmd/covey-paper-agent
 
 test:
 	$(RECORD) go test ./...
+
+# Wall and CPU time of each package's tests.
+PACKAGES ?= ./...
+test-times:
+	.ci/test-times $(PACKAGES)
 
 # Only the race detector needs cgo. -race also turns on pointer checks, which are very slow
 # in SQLite (C translated to Go), so they are off there. Do not add -race=false for it: the

@@ -20,7 +20,7 @@ func TestImportStatusPage(t *testing.T) {
 	} {
 		job.Total, job.Result = 200, admin.ImportResult{Added: 47, Same: 2, Failed: 1}
 		var b strings.Builder
-		err := rd.pages["import-status"].ExecuteTemplate(&b, "base", view{Page: importStatus{ImportJob: job, ID: "j"}})
+		err := rd.execute(&b, "import-status", view{Page: importStatus{ImportJob: job, ID: "j"}})
 		if page := b.String(); err != nil || !strings.Contains(page, want) || strings.Contains(page, "data-live") != job.Running || strings.Contains(page, "is complete") {
 			t.Errorf("want %q, got %v:\n%s", want, err, page)
 		}

@@ -18,7 +18,11 @@ func (v *request) showLive(name, title string, page any) error {
 	if part == "" {
 		return v.show(name, title, page)
 	}
-	t := v.s.renderer.pages[name].Lookup("part-" + part)
+	templates, err := v.s.renderer.pages[name]()
+	if err != nil {
+		return err
+	}
+	t := templates.Lookup("part-" + part)
 	if t == nil {
 		return errNoPage
 	}

@@ -5,10 +5,12 @@ import (
 	"embed"
 	"fmt"
 	"html/template"
+	"io"
 	"io/fs"
 	"net/http"
 	"path"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/covey-mail/covey/internal/webui"
@@ -17,34 +19,48 @@ import (
 //go:embed pages assets
 var files embed.FS
 
-// A renderer holds the parsed templates and the static files. It is safe for concurrent use.
+// A renderer holds the templates and the static files. It parses each page on first use, and is
+// safe for concurrent use.
 type renderer struct {
-	pages  map[string]*template.Template // by file name without .html
+	pages  map[string]func() (*template.Template, error) // by file name without .html
 	assets *webui.Assets
 }
 
+var loadAssets = sync.OnceValues(func() (*webui.Assets, error) { return webui.LoadAssets(files, "assets") })
+
 func newRenderer(now func() time.Time) (*renderer, error) {
-	assets, err := webui.LoadAssets(files, "assets")
+	assets, err := loadAssets()
 	if err != nil {
 		return nil, err
 	}
-	base, err := webui.Templates(assets).Funcs(templateFuncs(now)).ParseFS(files, "pages/base.html", "pages/parts.html", "pages/account-parts.html", "pages/spam-parts.html")
-	if err != nil {
-		return nil, fmt.Errorf("parse shared templates: %w", err)
-	}
-	rd := &renderer{pages: make(map[string]*template.Template), assets: assets}
+	shared := sync.OnceValues(func() (*template.Template, error) {
+		return webui.Templates(assets).Funcs(templateFuncs(now)).ParseFS(files, "pages/base.html", "pages/parts.html", "pages/account-parts.html", "pages/spam-parts.html")
+	})
+	rd := &renderer{pages: make(map[string]func() (*template.Template, error)), assets: assets}
 	names, err := fs.Glob(files, "pages/*.html")
 	for _, name := range names {
-		t, err := base.Clone()
-		if err == nil {
-			t, err = t.ParseFS(files, name)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("parse template %s: %w", name, err)
-		}
-		rd.pages[strings.TrimSuffix(path.Base(name), ".html")] = t
+		rd.pages[strings.TrimSuffix(path.Base(name), ".html")] = sync.OnceValues(func() (*template.Template, error) {
+			base, err := shared()
+			if err != nil {
+				return nil, fmt.Errorf("parse shared templates: %w", err)
+			}
+			t, err := base.Clone()
+			if err != nil {
+				return nil, err
+			}
+			return t.ParseFS(files, name)
+		})
 	}
 	return rd, err
+}
+
+// execute writes a whole page.
+func (rd *renderer) execute(w io.Writer, name string, v view) error {
+	t, err := rd.pages[name]()
+	if err != nil {
+		return err
+	}
+	return t.ExecuteTemplate(w, "base", v)
 }
 
 // A view is the input to a page template, where it is $.
@@ -141,7 +157,7 @@ func (v *request) render(status int, name, title string, page any) {
 		p.Sections, p.Notice = v.sections(), v.takeNotice()+v.notes
 	}
 	var b bytes.Buffer
-	if err := v.s.renderer.pages[name].ExecuteTemplate(&b, "base", p); err != nil {
+	if err := v.s.renderer.execute(&b, name, p); err != nil {
 		v.s.log.Error("cannot render page", "template", name, "err", err)
 		http.Error(v.w, "cannot render the page", http.StatusInternalServerError)
 		return

@@ -125,19 +125,13 @@ func (p userError) Error() string { return p.Text }
 
 var loadAssets = sync.OnceValues(func() (*webui.Assets, error) { return webui.LoadAssets(assets, "assets") })
 
-// newRenderer returns the English renderer, after checking all its templates.
+// newRenderer returns the English renderer.
 func newRenderer(zone *time.Location, now func() time.Time) (*renderer, error) {
 	static, err := loadAssets()
 	if err != nil {
 		return nil, err
 	}
-	rd := (&renderer{assets: static, now: now}).variant(zone, nil)
-	for _, parse := range rd.pages {
-		if _, err := parse(); err != nil {
-			return nil, err
-		}
-	}
-	return rd, nil
+	return (&renderer{assets: static, now: now}).variant(zone, nil), nil
 }
 
 // variant returns a renderer for a time zone and a language. It parses each page on first use.

@@ -23,6 +23,8 @@ import (
 // timers cannot make a broken test pass.
 const Timeout = 50 * time.Second
 
+const maxPollInterval = 20 * time.Millisecond
+
 // A Log collects a server's log output. The zero value is empty.
 type Log struct {
 	mu   sync.Mutex // guards text
@@ -47,12 +49,13 @@ func (l *Log) String() string {
 // description. Side effects that accompany cond may happen slightly later and need their own wait.
 func WaitFor(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
+	start := time.Now()
 	limit := time.After(Timeout)
 	for !cond() {
+		// Many conditions are requests to a server, which would be kept busy during a long wait.
+		pause := min(time.Millisecond+time.Since(start)/10, maxPollInterval)
 		select {
-		case <-tick.C:
+		case <-time.After(pause):
 		case <-limit:
 			t.Fatalf("timed out waiting for: %s", what)
 		}

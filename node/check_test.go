@@ -154,6 +154,7 @@ func TestCheckMissesADatabase(t *testing.T) {
 // A log that lost records is damage though each record that is left is sound,
 // and though no message was in them.
 func TestCheckMissesRecords(t *testing.T) {
+	t.Parallel()
 	cfg := config(t.TempDir())
 	n := withUsers(t, cfg)
 	if err := n.Stop(); err != nil {

@@ -29,6 +29,7 @@ func joining(t *testing.T, first *Node) Config {
 // A node that joins is entered in the directory, and knows which cluster it is in
 // for good.
 func TestJoinIsEntered(t *testing.T) {
+	t.Parallel()
 	a := run(t, config(t.TempDir()))
 	cfg := joining(t, a)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -129,6 +130,7 @@ func TestJoinNeedsTheSecret(t *testing.T) {
 
 // A cluster from before there was a node list enters its only node at the start.
 func TestFirstNodeIsInItsOwnList(t *testing.T) {
+	t.Parallel()
 	n := run(t, config(t.TempDir()))
 	s := call(t, n, ops.NodeStatus, admin.Empty{})
 	if len(s.Peers) != 1 || s.Peers[0].Node != s.Node || s.Peers[0].State != "alive" || s.Peers[0].Leads != 3 || s.Peers[0].Replicas != 3 {
@@ -143,6 +145,7 @@ func TestFirstNodeIsInItsOwnList(t *testing.T) {
 
 // The only node can neither be drained nor removed, and is told why.
 func TestTheLastNodeStays(t *testing.T) {
+	t.Parallel()
 	n := run(t, config(t.TempDir()))
 	for _, op := range []ops.Op[admin.NodeRequest, admin.NodeMove]{ops.NodeDrain, ops.NodeRemove} {
 		if _, err := try(t, n, op, admin.NodeRequest{Node: n.dataDir.ID.String()}); !errors.Is(err, covey.Denied) {
@@ -155,6 +158,7 @@ func TestTheLastNodeStays(t *testing.T) {
 }
 
 func TestClusterSettings(t *testing.T) {
+	t.Parallel()
 	n := run(t, config(t.TempDir()))
 	one := 1
 	got := call(t, n, ops.ClusterSet, admin.Settings{Replicas: &one})

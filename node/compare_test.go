@@ -9,6 +9,7 @@ import (
 
 // A node alone has nothing to compare its replicas with.
 func TestCompareAlone(t *testing.T) {
+	t.Parallel()
 	n := run(t, config(t.TempDir()))
 	list := call(t, n, ops.Compare, admin.Empty{})
 	if len(list) != 3 {

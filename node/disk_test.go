@@ -206,6 +206,7 @@ func TestDiskFull(t *testing.T) {
 
 // A node that was stopped by a full disk starts on it.
 func TestStartOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	cfg := config(t.TempDir())
 	n := withUsers(t, cfg)
 	send(t, n, "one")

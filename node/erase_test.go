@@ -50,6 +50,7 @@ func checkpointGroups(t *testing.T, n *Node) {
 }
 
 func TestEraseFiles(t *testing.T) {
+	t.Parallel()
 	n := withUsers(t, config(t.TempDir()))
 	hash := "{SSHA}TUAWaBXvNE7O36NutGSJo/XIE0HMC7+c"
 	call(t, n, ops.UserAdd, admin.UserRequest{Address: "gone@example.org", Hash: &hash})
@@ -96,6 +97,7 @@ func TestEraseFiles(t *testing.T) {
 }
 
 func TestEraseFilesNamesCopies(t *testing.T) {
+	t.Parallel()
 	n := run(t, onlySMTP(config(t.TempDir())))
 	st, _ := n.engine.replicas.Get(1)
 	snap, err := st.Snapshot()
@@ -123,6 +125,7 @@ func TestEraseFilesNamesCopies(t *testing.T) {
 }
 
 func TestEraseFilesChecksSpace(t *testing.T) {
+	t.Parallel()
 	var free atomic.Int64
 	free.Store(1 << 40)
 	sys := realSystem()

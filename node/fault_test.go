@@ -96,6 +96,7 @@ func TestFailedSyncEndsTheNode(t *testing.T) {
 
 // A start on a disk that fails ends, with the reason and with all closed.
 func TestStartOnAFailingDisk(t *testing.T) {
+	t.Parallel()
 	disk := &faultyFS{FS: durable.OS()}
 	disk.broken.Store(true)
 	_, err := StartOn(t.Context(), config(t.TempDir()), System{FS: disk, Free: durable.Free})

@@ -25,6 +25,7 @@ func eachFile(t *testing.T, root string, f func(path string, mode fs.FileMode) e
 }
 
 func TestStartAfterModesWereChanged(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name        string
 		added, kept fs.FileMode

@@ -73,6 +73,8 @@ func runOn(t *testing.T, cfg Config, sys System) *Node {
 		if err := n.Stop(); err != nil {
 			t.Errorf("stop: %v", err)
 		}
+		// Package testing keeps the cleanup functions of parallel tests until the last test ends.
+		n = nil
 	})
 	return n
 }

@@ -28,6 +28,7 @@ func TestLogWithoutIdentityIsRefused(t *testing.T) {
 }
 
 func TestFolderOfAnotherCluster(t *testing.T) {
+	t.Parallel()
 	cfg := onlySMTP(config(t.TempDir()))
 	n := run(t, cfg)
 	if err := n.Stop(); err != nil {

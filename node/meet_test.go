@@ -12,6 +12,7 @@ import (
 
 // A node whose own name leads nowhere yet serves, and gossips once it does.
 func TestNameIsWaitedFor(t *testing.T) {
+	t.Parallel()
 	var there atomic.Bool
 	sys := realSystem()
 	sys.Lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {
@@ -47,6 +48,7 @@ func gossips(n *Node) string {
 
 // After a restart, a DNS cache may still return the node's previous address.
 func TestGossipFollowsTheName(t *testing.T) {
+	t.Parallel()
 	var addr atomic.Pointer[netip.Addr]
 	addr.Store(new(netip.MustParseAddr("127.0.0.2")))
 	sys := realSystem()

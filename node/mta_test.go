@@ -66,6 +66,7 @@ func TestMTAIsToldTheOwner(t *testing.T) {
 }
 
 func TestUnixMode(t *testing.T) {
+	t.Parallel()
 	cfg := onlySMTP(config(t.TempDir()))
 	path := filepath.Join(cfg.Node.Data, "lmtp.sock")
 	cfg.Listen.LMTP, cfg.Listen.UnixMode = []string{"unix:" + path}, "0662"

@@ -61,6 +61,7 @@ func TestPoliciesOutliveTheNode(t *testing.T) {
 
 // More than the file holds is not written: it could not be read again.
 func TestPoliciesAreBounded(t *testing.T) {
+	t.Parallel()
 	list := make([]mtasts.Entry, 100)
 	for i := range list {
 		list[i] = mtasts.Entry{Domain: strings.Repeat("x", maxStateFile/60), Policy: mtasts.Policy{Mode: mtasts.Enforce}}

@@ -11,6 +11,7 @@ import (
 // A node that starts before its machine has a network is found by others once it has
 // one, by gossip too.
 func TestNetworkComesLater(t *testing.T) {
+	t.Parallel()
 	var addr atomic.Value
 	addr.Store("127.0.0.1")
 	sys := realSystem()

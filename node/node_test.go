@@ -56,6 +56,7 @@ func TestMailThroughANodeOutlivesARestart(t *testing.T) {
 }
 
 func TestEveryListenerAnswers(t *testing.T) {
+	t.Parallel()
 	n := run(t, config(t.TempDir()))
 	for service, greeting := range map[string]string{
 		"smtp": "220 mail.example.org", "submission": "220 mail.example.org", "submissions": "220 mail.example.org",
@@ -92,6 +93,7 @@ func TestTwoNodesInOneProcess(t *testing.T) {
 }
 
 func TestStartRefusesAFolderInUse(t *testing.T) {
+	t.Parallel()
 	cfg := onlySMTP(config(t.TempDir()))
 	n := run(t, cfg)
 	_, err := Start(t.Context(), cfg)
@@ -177,6 +179,7 @@ func TestUnixSocketsInTheWay(t *testing.T) {
 }
 
 func TestStopAgainAndBeside(t *testing.T) {
+	t.Parallel()
 	n := run(t, onlySMTP(config(t.TempDir())))
 	var wg sync.WaitGroup
 	for range 4 {
@@ -198,6 +201,7 @@ func TestStopAgainAndBeside(t *testing.T) {
 }
 
 func TestStartEndsWithItsContext(t *testing.T) {
+	t.Parallel()
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := Start(over, onlySMTP(config(t.TempDir()))); err == nil {
@@ -206,6 +210,7 @@ func TestStartEndsWithItsContext(t *testing.T) {
 }
 
 func TestShardsAreFixed(t *testing.T) {
+	t.Parallel()
 	cfg := onlySMTP(config(t.TempDir()))
 	if err := run(t, cfg).Stop(); err != nil {
 		t.Fatal(err)
@@ -302,6 +307,7 @@ func TestConnectionsFitTheDescriptors(t *testing.T) {
 }
 
 func TestFewDescriptorsAreWarnedAbout(t *testing.T) {
+	t.Parallel()
 	var log logBuffer
 	cfg := onlySMTP(config(t.TempDir()))
 	cfg.Files, cfg.Logger = 512, log.logger()
@@ -314,6 +320,7 @@ func TestFewDescriptorsAreWarnedAbout(t *testing.T) {
 // One connection too many is told so in its protocol, but not where TLS comes
 // first: a line of text is no answer to a ClientHello.
 func TestRefusalsSpeakTheProtocol(t *testing.T) {
+	t.Parallel()
 	cfg := config(t.TempDir())
 	cfg.Limits.Connections = 1
 	n := run(t, cfg)

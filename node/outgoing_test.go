@@ -123,6 +123,7 @@ func TestRetryReachesServersThatAreLeftAlone(t *testing.T) {
 
 // A message that nobody tried to send yet can go back to who wrote it; one that was tried stays.
 func TestWithdraw(t *testing.T) {
+	t.Parallel()
 	cfg := config(t.TempDir())
 	server := outside(t, &cfg)
 	server.Script(func(line string) mxstub.Step {
@@ -153,6 +154,7 @@ func TestWithdraw(t *testing.T) {
 
 // The cluster's own table says what refusals mean.
 func TestRepliesMeanWhatTheClusterSays(t *testing.T) {
+	t.Parallel()
 	cfg := config(t.TempDir())
 	server := outside(t, &cfg)
 	server.Script(func(line string) mxstub.Step {

@@ -14,6 +14,7 @@ import (
 
 // A rotation replaces the secret in use and in the file; the node starts with it.
 func TestRotateAlone(t *testing.T) {
+	t.Parallel()
 	cfg := config(t.TempDir())
 	n := run(t, cfg)
 	before := call(t, n, ops.SecretList, admin.Empty{})
@@ -35,6 +36,7 @@ func TestRotateAlone(t *testing.T) {
 
 // A file that is not the node's to write says what to do instead.
 func TestRotateNeedsTheFile(t *testing.T) {
+	t.Parallel()
 	n := run(t, config(t.TempDir()))
 	was := call(t, n, ops.SecretList, admin.Empty{})
 	// In the way of the new file, also for root.
@@ -52,6 +54,7 @@ func TestRotateNeedsTheFile(t *testing.T) {
 // A node that has run makes no other secret when its own is not where it looks: it
 // would find nobody with it.
 func TestNoSecondSecret(t *testing.T) {
+	t.Parallel()
 	cfg := config(t.TempDir())
 	n := run(t, cfg)
 	waitFor(t, "the disk has a stamp", func() bool { return n.engine.directory.Nodes()[0].Stamp.Count > 0 })

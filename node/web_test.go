@@ -539,6 +539,7 @@ func TestWebBehindAProxy(t *testing.T) {
 
 // A web server that has the port of webmail keeps no mail from coming; once it is gone, the port is taken.
 func TestWebmailWaitsForItsPort(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", servertest.Address(t))
 	if err != nil {
 		t.Fatal(err)

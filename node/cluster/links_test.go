@@ -14,6 +14,7 @@ import (
 // Only a member is told where others are, and only where a member proved who it is
 // another node is looked for.
 func TestStrangersAreNotMet(t *testing.T) {
+	t.Parallel()
 	a := member(t).links
 	stranger := peer.Remote{Node: a.cfg.Folder.ID + 1, Key: make([]byte, 32), Addr: "192.0.2.1:9"}
 	req := encodeCaller(directory.NodeInfo{Peer: "192.0.2.1:7947"})

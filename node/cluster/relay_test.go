@@ -82,6 +82,7 @@ func TestRelayedLoginIsRetriedWithoutRepeatingCommands(t *testing.T) {
 }
 
 func TestRejectedLoginEnds(t *testing.T) {
+	t.Parallel()
 	for kind, want := range map[covey.Kind]int32{covey.InUse: 1, covey.Unavailable: sessionAttempts} {
 		var attempts atomic.Int32
 		var connections sync.Map

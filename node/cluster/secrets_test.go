@@ -49,6 +49,7 @@ func TestRotateAfterOneBrokenOff(t *testing.T) {
 // Whoever changes the file changes what is in use, but for what would cut the node
 // off.
 func TestSecretsFollowTheFile(t *testing.T) {
+	t.Parallel()
 	n := member(t)
 	old, next, foreign := n.links.secrets.all()[0], newSecret(t), newSecret(t)
 	for _, tt := range []struct {

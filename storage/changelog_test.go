@@ -47,6 +47,7 @@ func TestRecent(t *testing.T) {
 
 // What changed after any moment is found without memory of it, by few of the messages.
 func TestChanged(t *testing.T) {
+	t.Parallel()
 	s := open(t, Config{Path: filepath.Join(t.TempDir(), "shard")})
 	rnd := rand.New(rand.NewPCG(1, 2))
 	index := uint64(0)

@@ -95,6 +95,7 @@ func withCompactor(t *testing.T, cfg storage.CompactorConfig) *machine {
 }
 
 func TestCompressionWaitsADay(t *testing.T) {
+	t.Parallel()
 	now, compression, free := time.Now(), false, int64(1<<30)
 	m := withCompactor(t, storage.CompactorConfig{
 		Compression: func() bool { return compression }, Now: func() time.Time { return now },
@@ -128,6 +129,7 @@ func TestCompressionWaitsADay(t *testing.T) {
 // Segments with much dead space are compacted until a fifth is left. Those with little are not
 // copied, however old they are.
 func TestDeadSpaceStaysUnderAFifth(t *testing.T) {
+	t.Parallel()
 	for _, compression := range []bool{false, true} {
 		m := withCompactor(t, storage.CompactorConfig{Now: tomorrow, Compression: func() bool { return compression }})
 		m.deliverText(0, 600)
@@ -157,6 +159,7 @@ func TestDeadSpaceStaysUnderAFifth(t *testing.T) {
 // The copies of a compressed segment are larger than the segment. They must be compressed before
 // more are made, and with compression off they must not be made at all.
 func TestFullDiskJudgesPhysicalBytes(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		stillOn bool
 		tenths  int
@@ -362,6 +365,7 @@ func TestFullDiskKeepsItsSpaceDuringAPass(t *testing.T) {
 
 // With compression off, erasing would leave the log at its uncompressed size.
 func TestEraseChecksSpaceFirst(t *testing.T) {
+	t.Parallel()
 	compression := true
 	m := withCompactor(t, storage.CompactorConfig{
 		Compression: func() bool { return compression }, Space: func() (int64, bool) { return 200 << 10, false },

@@ -22,7 +22,7 @@ import (
 // withLog opens a state with a log of its own in memory.
 func withLog(t testing.TB) *shard {
 	t.Helper()
-	log, err := seglog.Open(seglog.Config{Dir: "/log", FS: durabletest.NewDisk()})
+	log, err := seglog.Open(seglog.Config{Dir: "/log", FS: durabletest.NewDisk(), SegmentSize: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,6 +92,7 @@ func feed(t testing.TB, s *shard, h snapshot.Header, path string, list []sentPie
 // What a peer sends is looked at like any foreign file, and compared with
 // what it says of itself.
 func TestHostileCopy(t *testing.T) {
+	t.Parallel()
 	// Two messages "x" at 1 and 2, and a pending chunk "chunk".
 	made := filepath.Join(t.TempDir(), "made")
 	s := open(t, Config{Path: made})
@@ -183,6 +184,7 @@ func TestHostileCopy(t *testing.T) {
 
 // A page that nothing looks at before some reader does is found all the same.
 func TestCopyWithABadPage(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "copy")
 	s := open(t, Config{Path: path})
 	var pieces []sentPiece

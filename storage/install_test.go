@@ -21,6 +21,7 @@ import (
 // TestInstallWhileRead has readers at the state while it is replaced: each sees
 // the old one or the new one.
 func TestInstallWhileRead(t *testing.T) {
+	t.Parallel()
 	a, b := newMachine(t), newMachine(t)
 	r := rand.New(rand.NewPCG(7, 7))
 	for i := range 300 {
@@ -82,6 +83,7 @@ func TestInstallWhileRead(t *testing.T) {
 // restoring makes, and opens what is there: the old state, or the new one, with
 // what was installed.
 func TestInstallCrashed(t *testing.T) {
+	t.Parallel()
 	a, b := newMachine(t), newMachine(t)
 	r := rand.New(rand.NewPCG(7, 7))
 	for i := range 100 {
@@ -152,6 +154,7 @@ func TestInstallCrashed(t *testing.T) {
 // TestCheckpointWhileCopied makes checkpoints while the database file is being
 // copied: they are durable, and are not part of the copy.
 func TestCheckpointWhileCopied(t *testing.T) {
+	t.Parallel()
 	a, b := newMachine(t), newMachine(t)
 	if err := a.states[1].Close(); err != nil {
 		t.Fatal(err)

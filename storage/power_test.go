@@ -454,6 +454,7 @@ func (lazyFile) Sync() error { return nil }
 
 // TestPowerCuts would find out that a checkpoint does not sync.
 func TestLazyDisk(t *testing.T) {
+	t.Parallel()
 	r, _ := startStretch(t, durabletest.NewDisk(), said{}, 16)
 	for _, suffix := range []string{".db", ".db-wal"} {
 		found := false
@@ -472,6 +473,7 @@ func TestLazyDisk(t *testing.T) {
 // After a failed sync of its log a database is left as it is, when it is closed
 // too: SQLite makes a checkpoint of its own then.
 func TestCloseAfterAFailedSync(t *testing.T) {
+	t.Parallel()
 	before, disk := startStretch(t, durabletest.NewDisk(), said{}, 5)
 	now := said{}.clone().upTo(before)
 	for op := range 30 {

@@ -84,6 +84,7 @@ func (m *machine) damaged() []covey.BodyID {
 
 // TestRepair replaces the damaged parts of bodies by those of a replica.
 func TestRepair(t *testing.T) {
+	t.Parallel()
 	a, b, id := pair(t)
 	good := b.extents(id)
 	b.damage(good[0])

@@ -122,6 +122,7 @@ func hashWas(s storage.State, index, hash uint64) bool {
 // TestSnapshotResumes reads chunks again, in any order, while bodies are deleted
 // and moved: the same bytes come.
 func TestSnapshotResumes(t *testing.T) {
+	t.Parallel()
 	m := newMachine(t)
 	r := rand.New(rand.NewPCG(5, 6))
 	for i := range 3000 {
@@ -175,6 +176,7 @@ func TestSnapshotResumes(t *testing.T) {
 // A chunk that is damaged on the way, or missing, ends the restoring: nothing is
 // left of it, and the state that is there goes on.
 func TestRestoreRefuses(t *testing.T) {
+	t.Parallel()
 	a, b := newMachine(t), newMachine(t)
 	for i := range 500 {
 		a.load(rand.New(rand.NewPCG(9, uint64(i))), i)
@@ -358,7 +360,7 @@ func TestSnapshotOfMemory(t *testing.T) {
 // holds it to the suite.
 func openRestored(t testing.TB, cfg storage.Config) storage.State {
 	t.Helper()
-	log, err := seglog.Open(seglog.Config{Dir: "/log", FS: durabletest.NewDisk()})
+	log, err := seglog.Open(seglog.Config{Dir: "/log", FS: durabletest.NewDisk(), SegmentSize: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}

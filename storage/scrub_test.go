@@ -92,6 +92,7 @@ func TestScrub(t *testing.T) {
 // The scrubber reads no faster than it may, all in the time that it is given, and
 // goes on to what it is told of meanwhile.
 func TestScrubPace(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		a, b := startMachine(t, durabletest.NewDisk(), t.TempDir()), startMachine(t, durabletest.NewDisk(), t.TempDir())
 		defer a.close()

@@ -22,6 +22,7 @@ func deliverHeading(index uint64, a covey.AccountID, h message.Heading) seglog.C
 // Two accounts grow past the staging limit and shrink below it again, while replies and duplicates
 // refer to staged and merged IDs. The in-memory tables, which stage nothing, are the reference.
 func TestStagingChangesNoConversation(t *testing.T) {
+	t.Parallel()
 	const limit, ids = 2 * mergeBatch, 1000
 	cfg := Config{Path: filepath.Join(t.TempDir(), "shard"), CacheBytes: limit * stagedBytes}
 	s, want := open(t, cfg), OpenMemory(Config{}).(*shard)
@@ -72,6 +73,7 @@ func TestStagingChangesNoConversation(t *testing.T) {
 }
 
 func TestStagingSharesPages(t *testing.T) {
+	t.Parallel()
 	const indexed, added = 30_000, 1000
 	pages := func(limit int) int {
 		s := open(t, Config{Path: filepath.Join(t.TempDir(), "shard")})
@@ -95,6 +97,7 @@ func TestStagingSharesPages(t *testing.T) {
 }
 
 func TestBurstIsCheckpointedEarly(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name     string
 		accounts uint64

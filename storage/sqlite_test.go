@@ -56,6 +56,7 @@ func TestFilesAreTheOwners(t *testing.T) {
 }
 
 func TestForeignDatabase(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name, sql string
 		kind      covey.Kind
@@ -156,6 +157,7 @@ func surviving(t *testing.T, s *shard) uint64 {
 }
 
 func TestCommitIsDue(t *testing.T) {
+	t.Parallel()
 	t.Run("commands", func(t *testing.T) {
 		s := open(t, Config{Path: filepath.Join(t.TempDir(), "shard"), Clock: func() time.Time { return noon }})
 		for i := range uint64(commitCommands*2 + 10) {
@@ -195,6 +197,7 @@ func TestCommitIsDue(t *testing.T) {
 
 // A shard whose commands change many pages commits before its cache is full of them.
 func TestNextTurn(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ commands, pages, want int }{
 		{3000, 0, commitCommands},
 		{3000, 2000, commitCommands},
@@ -217,6 +220,7 @@ func TestNextTurn(t *testing.T) {
 
 // TestWALIsBounded commits without anyone asking for a checkpoint.
 func TestWALIsBounded(t *testing.T) {
+	t.Parallel()
 	s := open(t, Config{Path: filepath.Join(t.TempDir(), "shard")})
 	summary := make([]byte, 100<<10)
 	for i := range uint64(2 * walLimit / len(summary)) {
@@ -372,6 +376,7 @@ func TestRecoverFromAFullDisk(t *testing.T) {
 // Without room no commit is tried for a while: it would cost the replay of all
 // that is not committed, each time.
 func TestNoCommitRightAfterRecover(t *testing.T) {
+	t.Parallel()
 	now := noon
 	s := open(t, Config{Path: filepath.Join(t.TempDir(), "shard"), Clock: func() time.Time { return now }})
 	log := make([]seglog.Command, 2*commitCommands)
@@ -433,6 +438,7 @@ func TestClosed(t *testing.T) {
 
 // TestCheckFinds spoils each kind of row and looks whether Check tells.
 func TestCheckFinds(t *testing.T) {
+	t.Parallel()
 	for _, sql := range []string{
 		"UPDATE count SET messages = 3", "UPDATE count SET unseen = 0", "UPDATE count SET bytes = 1",
 		"UPDATE count SET uid_next = 2", "UPDATE count SET mod_seq = 1", "UPDATE count SET runs = 5",
@@ -580,6 +586,7 @@ func TestReadersBesideTheWriter(t *testing.T) {
 }
 
 func TestBounds(t *testing.T) {
+	t.Parallel()
 	t.Run("unconfirmed", func(t *testing.T) {
 		u := newUnconfirmed()
 		for i := range uint64(maxUnconfirmed + 10) {

@@ -10,6 +10,7 @@ import (
 // TestRollsAreBounded keeps more of mailboxes than there is room for: what is
 // there stays true, whatever went.
 func TestRollsAreBounded(t *testing.T) {
+	t.Parallel()
 	l := newUIDIndexes()
 	gaps := func(n int) (uids []UIDRange) {
 		for i := range covey.UID(n) {

@@ -35,6 +35,7 @@ func ofVersion(t testing.TB, version string) Config {
 // Older databases get the tables and columns that they lack, and their mail goes on as it
 // was: changes from before are found, and it can be described.
 func TestUpgrade(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{"3", "4", "9", "10"} {
 		t.Run(version, func(t *testing.T) {
 			cfg := ofVersion(t, version)

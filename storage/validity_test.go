@@ -8,6 +8,7 @@ import (
 )
 
 func TestFormerValuesAreBounded(t *testing.T) {
+	t.Parallel()
 	for _, rows := range []tables{newMemory(), open(t, Config{Path: filepath.Join(t.TempDir(), "shard")}).m.t} {
 		rows.startTracking()
 		key := func(n int) formerKey { return formerKey{1, 1, uint32(n)} }

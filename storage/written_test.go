@@ -170,6 +170,7 @@ func BenchmarkWritten(b *testing.B) {
 // Each index whose keys come in no order costs some hundred octets more here, and KiB where
 // there are many accounts. The figure is the same in every run, and the limit just above it.
 func TestDeliveriesWriteLittle(t *testing.T) {
+	t.Parallel()
 	const limit = 2150
 	if octets := perDelivery(t, 5000, 10_000); octets["all"] > limit || octets["message"] == 0 {
 		t.Errorf("octets written for a delivery, by table: %v; want at most %d in all", octets, limit)

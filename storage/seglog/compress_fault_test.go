@@ -43,6 +43,7 @@ func wantUnharmed(t *testing.T, l *Log, want []byte) {
 }
 
 func TestCompressSurvivesPowerFailure(t *testing.T) {
+	t.Parallel()
 	ents := mixedEntries()
 	disk, base, want := sealedLog(t, ents)
 	for ops, done := 0, false; !done; ops++ {
@@ -264,6 +265,7 @@ func tableOf(t *testing.T, l *Log, number uint64) []block {
 // A flipped bit in a preamble or table costs nothing, and one in a block costs that block. Only the
 // header's block is needed to recover the entries.
 func TestFlippedBitInCompressedSegment(t *testing.T) {
+	t.Parallel()
 	ents := mixedEntries()
 	disk, base, want := sealedLog(t, ents)
 	mustCompress(t, base, 1)

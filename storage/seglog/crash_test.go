@@ -305,6 +305,7 @@ func (r *rig) run(n int) error {
 // synced is there byte for byte, nothing is there that was not written, and a
 // crash during the recovery changes nothing about it.
 func TestRandomCrashes(t *testing.T) {
+	t.Parallel()
 	rounds := uint64(150)
 	if servertest.Quick() {
 		rounds = 40

@@ -97,6 +97,7 @@ func matchPrefix(l *Log, models []model) int {
 // stale. What is left is the records that are whole, the log goes on behind
 // them, and a second start finds the same.
 func TestTornTailAtEveryOctet(t *testing.T) {
+	t.Parallel()
 	data, start, ends := image(t)
 	models := prefixes()
 	for _, tt := range []struct {
@@ -143,6 +144,7 @@ func TestTornTailAtEveryOctet(t *testing.T) {
 // A flipped bit in what a later batch says was on stable storage is
 // covey.Corrupt; behind that it is a torn tail, and never a changed entry.
 func TestFlippedBitEverywhere(t *testing.T) {
+	t.Parallel()
 	data, _, ends := image(t)
 	models := prefixes()
 	for off := range ends[2] {
@@ -171,6 +173,7 @@ func TestFlippedBitEverywhere(t *testing.T) {
 // In a sealed segment, what Verify, Entries and Read return is right or
 // covey.Corrupt, and Check sees every flip in the records.
 func TestSealedSegment(t *testing.T) {
+	t.Parallel()
 	disk, cfg := memory()
 	cfg.CacheBytes = -1
 	cfg.SegmentSize = 4 << 10
@@ -274,6 +277,7 @@ func TestFailedSync(t *testing.T) {
 // A write that takes any number of octets and then finds no room leaves
 // nothing behind, not even after a crash, and may be tried again.
 func TestShortWrite(t *testing.T) {
+	t.Parallel()
 	for step, cause := range []error{syscall.ENOSPC, syscall.EDQUOT, io.ErrShortWrite} {
 		for short := 0; short < 600; short += 1 + 16*step {
 			disk, cfg := memory()
@@ -308,6 +312,7 @@ func TestShortWrite(t *testing.T) {
 
 // The disk is full when a segment is sealed, begun or extended.
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	for free := int64(0); free < 40<<10; free += 1021 {
 		t.Run(fmt.Sprintf("%d bytes", free), func(t *testing.T) {
 			disk, cfg := memory()

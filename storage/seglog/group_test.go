@@ -207,6 +207,7 @@ func TestSnapshots(t *testing.T) {
 
 // Readers run beside the writer, while segments come and go.
 func TestConcurrentReaders(t *testing.T) {
+	t.Parallel()
 	cfg := Config{Dir: t.TempDir(), SegmentSize: 16 << 10, CacheBytes: 4 << 10, Keep: 4 << 10}
 	l := openTest(t, cfg)
 	done := make(chan struct{})

@@ -69,6 +69,7 @@ func TestHoldKeepsEntries(t *testing.T) {
 }
 
 func TestAppendBodies(t *testing.T) {
+	t.Parallel()
 	disk, cfg := memory()
 	cfg.SegmentSize, cfg.Keep = 64<<10, -1
 	l := openTest(t, cfg)

@@ -123,6 +123,7 @@ func TestSeal(t *testing.T) {
 }
 
 func TestSealSurvivesPowerFailure(t *testing.T) {
+	t.Parallel()
 	for ops, done := 0, false; !done; ops++ {
 		for seed := range uint64(8) {
 			disk, cfg := memory()

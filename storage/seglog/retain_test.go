@@ -406,6 +406,7 @@ func TestKilledThenPowerCut(t *testing.T) {
 
 // A damaged footer is made up for by the records.
 func TestDamagedFooter(t *testing.T) {
+	t.Parallel()
 	disk, cfg := memory()
 	cfg.SegmentSize = 4 << 10
 	l, all := many(t, cfg, 40)

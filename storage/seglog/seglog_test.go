@@ -71,6 +71,7 @@ func wantEntries(t *testing.T, l *Log, id covey.ShardID, want []*raftpb.Entry) {
 }
 
 func TestReopen(t *testing.T) {
+	t.Parallel()
 	for _, size := range []int64{4 << 10, 64 << 10, 64 << 20} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			cfg := Config{Dir: t.TempDir(), SegmentSize: size}

@@ -4,6 +4,7 @@ import "testing"
 
 // Deleting mail needs a few small writes, whenever another program fills the disk.
 func TestSmallWritesSucceedOnFullDisk(t *testing.T) {
+	t.Parallel()
 	const segmentSize, unlimited = 1 << 20, -1
 	for _, test := range []struct {
 		name    string

@@ -14,6 +14,7 @@ import (
 // term with its first entry, and one that woke with the entry alone would find
 // its vote in that term missing, as if its log were damaged.
 func TestTornBatchIsGoneAsAWhole(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	open := func() *Log {
 		l, err := Open(Config{Dir: dir, SegmentSize: 4 << 10})

@@ -91,7 +91,7 @@ func (w *model) read(rt *rapid.T) {
 	since := covey.ModSeq(rapid.IntRange(0, 12).Draw(rt, "since"))
 	got, err := w.state.Changes(a, id, since)
 	want, wantErr := w.ref.Changes(a, id, since)
-	if d := cmp.Diff(want, got); d != "" || !sameKind(err, wantErr) {
+	if d := quickDiff(want, got); d != "" || !sameKind(err, wantErr) {
 		rt.Fatalf("changes of mailbox %d since %d: error %v, reference %v (-reference +got):\n%s", id, since, err, wantErr, d)
 	}
 }
@@ -116,7 +116,7 @@ func (w *model) view(rt *rapid.T) {
 			first = m.UID
 		}
 	}
-	if d := cmp.Diff(want, got); d != "" || unseen != first {
+	if d := quickDiff(want, got); d != "" || unseen != first {
 		rt.Fatalf("view of mailbox %d: first unseen %d, want %d; UIDs (-messages +view):\n%s", id, unseen, first, d)
 	}
 }

@@ -17,7 +17,8 @@ import (
 func recordsOf(t testing.TB, state storage.State, a covey.AccountID) (all []storage.Record) {
 	t.Helper()
 	for after := ""; ; after = all[len(all)-1].Key {
-		list, err := state.Records(a, storage.SessionRecord, after, 2)
+		// Pages grow, because the state in memory reads every record for each page.
+		list, err := state.Records(a, storage.SessionRecord, after, max(2, len(all)/4))
 		if err != nil {
 			t.Fatalf("records of account %d: %v", a, err)
 		}

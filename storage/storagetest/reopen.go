@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
 	"github.com/covey-mail/covey"
@@ -131,7 +130,7 @@ func (w *model) reopen(rt *rapid.T) {
 		rt.Fatalf("applied is %d, but a checkpoint covered %d", got, w.durable)
 	}
 	w.state.Apply(w.log.After(w.state.Applied()))
-	if d := cmp.Diff(dump(w.t, w.ref), dump(w.t, w.state)); d != "" {
+	if d := quickDiff(dump(w.t, w.ref), dump(w.t, w.state)); d != "" {
 		rt.Fatalf("after opening (-reference +got):\n%s", d)
 	}
 	i, h := w.state.Hash()

@@ -18,8 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
@@ -168,7 +166,7 @@ func (d *driver) compare(ref storage.State) {
 	if i != wantI || h != wantH {
 		d.t.Errorf("hash is %d/%x, want %d/%x as in the reference", i, h, wantI, wantH)
 	}
-	if diff := cmp.Diff(dump(d.t, ref), dump(d.t, d.state)); diff != "" {
+	if diff := quickDiff(dump(d.t, ref), dump(d.t, d.state)); diff != "" {
 		d.t.Errorf("state differs from the reference (-want +got):\n%s", diff)
 	}
 }
@@ -196,7 +194,7 @@ func (d *driver) mustFail(c storage.Command, kind covey.Kind) {
 	if !errors.Is(r.Err, kind) {
 		d.t.Errorf("%+v: error %v, want kind %q", c, r.Err, kind)
 	}
-	if diff := cmp.Diff(before, dump(d.t, d.state)); diff != "" {
+	if diff := quickDiff(before, dump(d.t, d.state)); diff != "" {
 		d.t.Errorf("%T failed but changed the state (-before +after):\n%s", c, diff)
 	}
 }
@@ -284,7 +282,7 @@ func (d *driver) uids(id covey.MailboxID) []covey.UID {
 // equal reports an error if got differs from want.
 func (d *driver) equal(label string, got, want any) {
 	d.t.Helper()
-	if diff := cmp.Diff(want, got); diff != "" {
+	if diff := quickDiff(want, got); diff != "" {
 		d.t.Errorf("%s (-want +got):\n%s", label, diff)
 	}
 }

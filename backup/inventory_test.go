@@ -61,6 +61,7 @@ func TestPackIsLostDuringRun(t *testing.T) {
 }
 
 func TestMissingRunIsNoticed(t *testing.T) {
+	t.Parallel()
 	for i := range 3 {
 		f, _ := filledFixture(t)
 		f.run()
@@ -104,6 +105,7 @@ func TestInventoryOfEarlierVersion(t *testing.T) {
 }
 
 func TestSamplesCoverTheRepository(t *testing.T) {
+	t.Parallel()
 	f, _ := filledFixture(t)
 	for range 3 {
 		f.deliver(1, 1, 100)

@@ -24,6 +24,7 @@ func (f *fixture) stores(text string) (found bool) {
 }
 
 func TestPruneRemovesDeletedMail(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, 1, 1)
 	f.apply(1, f.delivery([]byte("compromising"), 1))
 	f.deliver(1, 20, 1000)
@@ -81,6 +82,7 @@ func TestPruneRemovesLeftoversOnly(t *testing.T) {
 }
 
 func TestPruneKeepsOtherClusters(t *testing.T) {
+	t.Parallel()
 	f, first := filledFixture(t)
 	want := f.live()
 	f.run()

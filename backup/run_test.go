@@ -93,6 +93,7 @@ func TestRandomHistory(t *testing.T) {
 
 // The account changes before every request of the run, and each message must be there exactly once.
 func TestMessagesThatMoveDuringRun(t *testing.T) {
+	t.Parallel()
 	forSeeds(t, 1, 1, func(t *testing.T, f *fixture) {
 		f.deliver(1, 30, 50)
 		want := f.live().bodies()
@@ -113,6 +114,7 @@ func TestMessagesThatMoveDuringRun(t *testing.T) {
 }
 
 func TestMessageThatLeavesQueueDuringRun(t *testing.T) {
+	t.Parallel()
 	for when := range 14 {
 		f := newFixture(t, 2, 3)
 		d := f.outgoing(2) // queued in shard 2 for account 3, which is in shard 1
@@ -171,6 +173,7 @@ func TestRunAfterShardsWereAdded(t *testing.T) {
 }
 
 func TestCostFollowsChange(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, 1, 1)
 	f.repo.sizes = defaultSizes()
 	f.deliver(1, 1000, 30)
@@ -189,6 +192,7 @@ func TestCostFollowsChange(t *testing.T) {
 }
 
 func TestReadsAreSequential(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, 1, 1)
 	f.repo.sizes.pack, f.repo.sizes.pageMessages = 8<<20, 128
 	f.deliver(1, 200, 4000)
@@ -242,6 +246,7 @@ func TestClusterThatRejectsMarks(t *testing.T) {
 }
 
 func TestUnavailableShardFailsRun(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, 2, 2)
 	f.deliver(1, 5, 100)
 	f.deliver(2, 5, 100)

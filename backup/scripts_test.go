@@ -10,6 +10,7 @@ import (
 )
 
 func TestScriptReplacedDuringARun(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, 1, 1)
 	replace := func(version byte) error {
 		return f.direct.ChangeScripts(f.ctx, f.account(1), func(c sievestore.Catalog) ([]storage.RecordChange, error) {

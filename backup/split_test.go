@@ -71,6 +71,7 @@ func (f *family) runOn(name byte) *RunResult {
 }
 
 func TestChooseRunAfterTakeover(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		script string
 		// For the start of each run as the requested time: "=" if that run is used, or else the
@@ -120,6 +121,7 @@ func TestReplacedClusterCanBeChosen(t *testing.T) {
 }
 
 func TestRunFindsSplit(t *testing.T) {
+	t.Parallel()
 	// For each run: the predecessor that it reports, the successor in upper case, or "-".
 	for script, want := range map[string]string{
 		"a a a>b b b":         "----",

@@ -36,6 +36,7 @@ func differing(want, got contents) []string {
 
 // Verify must notice a change to any byte, and name exactly the accounts that no longer restore.
 func TestFlippedBit(t *testing.T) {
+	t.Parallel()
 	f, id := filledFixture(t)
 	want := f.live()
 	for _, name := range f.store.names("") {
@@ -63,6 +64,7 @@ func TestFlippedBit(t *testing.T) {
 }
 
 func TestNextRunRepairs(t *testing.T) {
+	t.Parallel()
 	for _, prefix := range []string{"packs/", "lists/"} {
 		for copies := 1; copies <= 2; copies++ {
 			f, _ := filledFixture(t)

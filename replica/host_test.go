@@ -207,6 +207,7 @@ func TestRestart(t *testing.T) {
 }
 
 func TestRefusedArguments(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := startSingle(t, durable.OS(), t.TempDir(), Config{}, &recorder{})
 		ended, cancel := context.WithCancel(t.Context())

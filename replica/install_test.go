@@ -18,6 +18,7 @@ import (
 // copy, its renaming, the log's mark. What is found is the old state or the new
 // one, the log fits it, and what the leader was told is there.
 func TestCrashWhileACopyIsTakenIn(t *testing.T) {
+	t.Parallel()
 	var log countingHandler
 	crashes := map[string]int{}
 	for after := range 18 {

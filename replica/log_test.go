@@ -69,6 +69,7 @@ func TestOneSyncForOneProposal(t *testing.T) {
 // Power may go at any operation of the disk: every command that was answered is
 // there at the next start, once and in its place, and the log opens.
 func TestCrashKeepsWhatWasAnswered(t *testing.T) {
+	t.Parallel()
 	for after := 1; after < 60; after += 2 {
 		t.Run(fmt.Sprintf("after=%d", after), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { crashAfter(t, after) })

@@ -16,6 +16,7 @@ func bulkyCommand(i int) string { return fmt.Sprint(i, strings.Repeat("x", 256<<
 
 // A follower whose disk is stalled buffers a bounded amount, keeps its leader, and catches up.
 func TestStalledFollowerShedsEntries(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 2 * MaxCommand
 		c := prepareCluster(t, 1, 3, 3, 1)
@@ -69,6 +70,7 @@ func TestProposalsAreBoundedOverAllGroups(t *testing.T) {
 // Followers of a busy node put up with a silence that makes idle ones elect another leader, but
 // not for ever.
 func TestBusyFollowersWaitLongerForTheirLeader(t *testing.T) {
+	t.Parallel()
 	for _, busy := range []bool{false, true} {
 		inCluster(t, 3, 3, func(c *cluster) {
 			leader := c.leader(0, c.all()...)

@@ -251,6 +251,7 @@ func (p *peer) cutAndCompare(seed uint64) int {
 // TestPairSimulation runs a pair under load, with switches, power cuts, frozen disks and a lossy
 // network. It takes the flags of TestSimulation.
 func TestPairSimulation(t *testing.T) {
+	t.Parallel()
 	first, last := uint64(1), *simSeeds
 	switch {
 	case *simSeed != 0:

@@ -110,6 +110,7 @@ func (c *cluster) shutDown() {
 // Whatever the ages of the copies and the order of the starts, nobody is elected before all have
 // reported, and then nothing is lost that any copy has.
 func TestRestoreInAnyOrder(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(12) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))

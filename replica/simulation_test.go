@@ -34,6 +34,7 @@ var (
 // its seed; replay it with -sim.seed. (Goroutines race even then, so that it may
 // take several tries.)
 func TestSimulation(t *testing.T) {
+	t.Parallel()
 	first, last := uint64(1), *simSeeds
 	switch {
 	case *simSeed != 0:

@@ -19,10 +19,18 @@ import (
 // passTTL is how long after a successful check a node may open a link.
 const passTTL = 15 * time.Second
 
+// Network is implemented by *peer.Net.
+type Network interface {
+	Cluster() covey.ClusterID
+	CallAsOutsider(ctx context.Context, addr string, m peer.Method, request []byte) ([]byte, peer.Remote, error)
+	Reaches(covey.NodeID) bool
+	Recheck()
+}
+
 // Config holds what a Checker needs from the start. All fields are required.
 type Config struct {
 	Folder    *folder.Folder
-	Net       *peer.Net
+	Net       Network
 	Method    peer.Method // the join method that reaches Checker.Serve
 	Accepting bool        // accept_older_disks
 	Logger    *slog.Logger
@@ -47,7 +55,7 @@ type Actions struct {
 type Checker struct {
 	cfg     Config
 	self    covey.NodeID
-	engine  *Engine     // set by RecordStart
+	engine  *engine     // set by RecordStart
 	actions Actions     // set by Activate
 	active  atomic.Bool // both are set
 	serving atomic.Bool // the checks at startup are over
@@ -70,6 +78,10 @@ func New(cfg Config) *Checker {
 
 // RecordStart stores a new Start. Call it when the replicas are open, and before they run.
 func (c *Checker) RecordStart(e Engine) error {
+	return c.recordStart(engine{Log: e.Log, Host: e.Host, Directory: e.Directory, Stamp: e.Stamp})
+}
+
+func (c *Checker) recordStart(e engine) error {
 	r, err := Load(c.cfg.Folder)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ func start(boot uint64, p Position) Start {
 }
 
 func TestExamine(t *testing.T) {
+	t.Parallel()
 	// The node led term 3, restarted with 20 entries, and now has 30 in term 4.
 	sole := []Start{start(5, Position{Last: 10, Term: 2, Sole: true}), start(6, Position{Last: 20, Term: 3, Sole: true})}
 	follower := []Start{start(5, Position{Last: 10, Term: 2}), start(6, Position{Last: 20, Term: 3})}
@@ -44,17 +45,23 @@ func TestExamine(t *testing.T) {
 		"deposed leader":                 {starts: follower, log: localLog{Position: following}, tip: tip{Index: 20, Term: 3, Acked: 31, AckedTerm: 3}},
 		"switch during the check":        {log: localLog{Position: leading, confIndex: 26}, tip: tip{Index: 25, Term: 3, Sole: true}},
 		"entries came back in a restore": {starts: accepted, log: localLog{Position: leading}, seen: first, tip: tip{Index: 21, Term: 3}},
+		"has all that it confirmed":      {log: localLog{Position: following}, tip: tip{Index: 20, Term: 3, Acked: 30, AckedTerm: 4, Appointed: 30}},
+		"own checksum is unknown":        {log: localLog{Position: following}, tip: tip{Index: 20, Term: 3, Sum: 2}},
+		"other checksum is unknown":      {log: localLog{Position: following, sumAtTip: 1}, tip: tip{Index: 20, Term: 3}},
 
-		"lost start":              {starts: follower, seen: other, want: result{lost: true}},
-		"lost its appointment":    {log: localLog{Position: following}, tip: tip{Index: 35, Term: 5, Appointed: 31}, want: result{lost: true}},
-		"lost stamp":              {stamp: covey.DiskStamp{Count: 4, Mark: 2}, want: result{lost: true}},
-		"lost confirmed entry":    {log: localLog{Position: following}, tip: tip{Index: 20, Term: 3, Acked: 31, AckedTerm: 4}, want: result{lost: true}},
-		"sole voter is behind":    {log: localLog{Position: leading}, tip: tip{Index: 31, Term: 4}, want: result{differs: true}},
-		"was behind at its start": {starts: sole, log: localLog{Position: leading}, seen: first, tip: tip{Index: 21, Term: 3}, want: result{differs: true, forked: true}},
-		"lost start and went on":  {starts: sole, log: localLog{Position: leading}, seen: other, tip: tip{Index: 21, Term: 4}, want: result{true, true, true}},
-		"term used twice":         {log: localLog{Position: following, termAtTip: 4, sumAtTip: 1}, tip: tip{Index: 28, Term: 4, Sum: 2}, want: result{differs: true, forked: true}},
-		"other committed term":    {log: localLog{Position: following, termAtTip: 3}, tip: tip{Index: 25, Term: 4}, want: result{differs: true}},
-		"two sole voters":         {log: localLog{Position: leading, confIndex: 25}, tip: tip{Index: 25, Term: 4, Sole: true}, want: result{differs: true}},
+		"sole voter has another term":   {log: localLog{Position: Position{Last: 30, Sole: true}, termAtTip: 3}, tip: tip{Index: 25, Term: 4}, want: result{differs: true, forked: true}},
+		"its standby has another term":  {log: localLog{Position: following, termAtTip: 3}, tip: tip{Index: 25, Term: 4, Sole: true}, want: result{differs: true, forked: true}},
+		"wrote nothing since its start": {starts: sole, log: localLog{Position: Position{Last: 20}}, seen: first, tip: tip{Index: 21, Term: 3}, want: result{differs: true}},
+		"lost start":                    {starts: follower, seen: other, want: result{lost: true}},
+		"lost its appointment":          {log: localLog{Position: following}, tip: tip{Index: 35, Term: 5, Appointed: 31}, want: result{lost: true}},
+		"lost stamp":                    {stamp: covey.DiskStamp{Count: 4, Mark: 2}, want: result{lost: true}},
+		"lost confirmed entry":          {log: localLog{Position: following}, tip: tip{Index: 20, Term: 3, Acked: 31, AckedTerm: 4}, want: result{lost: true}},
+		"sole voter is behind":          {log: localLog{Position: leading}, tip: tip{Index: 31, Term: 4}, want: result{differs: true}},
+		"was behind at its start":       {starts: sole, log: localLog{Position: leading}, seen: first, tip: tip{Index: 21, Term: 3}, want: result{differs: true, forked: true}},
+		"lost start and went on":        {starts: sole, log: localLog{Position: leading}, seen: other, tip: tip{Index: 21, Term: 4}, want: result{true, true, true}},
+		"term used twice":               {log: localLog{Position: following, termAtTip: 4, sumAtTip: 1}, tip: tip{Index: 28, Term: 4, Sum: 2}, want: result{differs: true, forked: true}},
+		"other committed term":          {log: localLog{Position: following, termAtTip: 3}, tip: tip{Index: 25, Term: 4}, want: result{differs: true}},
+		"two sole voters":               {log: localLog{Position: leading, confIndex: 25}, tip: tip{Index: 25, Term: 4, Sole: true}, want: result{differs: true}},
 	} {
 		r := Record{Starts: c.starts}
 		f := r.examine(&claim{Seen: c.seen, Stamp: c.stamp, Tips: map[covey.ShardID]tip{shard: c.tip}}, stamp, map[covey.ShardID]localLog{shard: c.log})
@@ -65,6 +72,7 @@ func TestExamine(t *testing.T) {
 }
 
 func TestJudge(t *testing.T) {
+	t.Parallel()
 	differs := []covey.ShardID{shard}
 	since := func(index uint64) map[covey.ShardID]uint64 { return map[covey.ShardID]uint64{shard: index} }
 	for name, c := range map[string]struct {
@@ -73,16 +81,18 @@ func TestJudge(t *testing.T) {
 		conflict        bool
 		stops, outsider covey.NodeID
 	}{
-		"agreement":              {},
-		"rolled back":            {a: finding{Lost: true, Stance: obeys}, conflict: true, stops: 1, outsider: 1},
-		"accuser has no say":     {a: finding{Lost: true, Stance: overrules}, b: finding{Stance: obeys}, conflict: true, outsider: 2},
-		"no majority yet":        {a: finding{Lost: true, Stance: waits}, conflict: true, outsider: 1},
-		"the standby notices":    {a: finding{SoleSince: since(3), Stance: obeys}, b: finding{Differs: differs, Stance: obeys}, conflict: true, stops: 1, outsider: 1},
-		"two main nodes":         {a: finding{Differs: differs, SoleSince: since(9), Stance: obeys}, b: finding{SoleSince: since(3), Stance: obeys}, conflict: true, stops: 2, outsider: 2},
-		"proof beats inference":  {a: finding{Differs: differs, SoleSince: since(3), Stance: obeys}, b: finding{Lost: true, Stance: obeys}, conflict: true, stops: 2, outsider: 2},
-		"nobody is to blame":     {a: finding{Differs: differs, Stance: obeys}, b: finding{Stance: obeys}, conflict: true},
-		"older disk is accepted": {a: finding{Lost: true, Differs: differs, Stance: waits}, accepting: true},
-		"a fork is not":          {a: finding{Lost: true, Differs: differs, Forked: true, Stance: waits}, accepting: true, conflict: true, outsider: 1},
+		"agreement":                 {},
+		"rolled back":               {a: finding{Lost: true, Stance: obeys}, conflict: true, stops: 1, outsider: 1},
+		"accuser has no say":        {a: finding{Lost: true, Stance: overrules}, b: finding{Stance: obeys}, conflict: true, outsider: 2},
+		"no majority yet":           {a: finding{Lost: true, Stance: waits}, conflict: true, outsider: 1},
+		"the standby notices":       {a: finding{SoleSince: since(3), Stance: obeys}, b: finding{Differs: differs, Stance: obeys}, conflict: true, stops: 1, outsider: 1},
+		"two main nodes":            {a: finding{Differs: differs, SoleSince: since(9), Stance: obeys}, b: finding{SoleSince: since(3), Stance: obeys}, conflict: true, stops: 2, outsider: 2},
+		"proof beats inference":     {a: finding{Differs: differs, SoleSince: since(3), Stance: obeys}, b: finding{Lost: true, Stance: obeys}, conflict: true, stops: 2, outsider: 2},
+		"nobody is to blame":        {a: finding{Differs: differs, Stance: obeys}, b: finding{Stance: obeys}, conflict: true},
+		"older disk is accepted":    {a: finding{Lost: true, Differs: differs, Stance: waits}, accepting: true},
+		"sole since the same index": {a: finding{Differs: differs, SoleSince: since(3), Stance: obeys}, b: finding{SoleSince: since(3), Stance: obeys}, conflict: true},
+		"both lost and overrule":    {a: finding{Lost: true, Stance: overrules}, b: finding{Lost: true, Stance: overrules}, conflict: true, outsider: 2},
+		"a fork is not":             {a: finding{Lost: true, Differs: differs, Forked: true, Stance: waits}, accepting: true, conflict: true, outsider: 1},
 	} {
 		a, b := side{finding: &c.a, node: 1, accepting: c.accepting}, side{finding: &c.b, node: 2, accepting: c.accepting}
 		for _, v := range []verdict{judge(a, b), judge(b, a)} {
@@ -95,6 +105,7 @@ func TestJudge(t *testing.T) {
 
 // Whatever a node has seen of another, ordinary restarts never look like a rollback.
 func TestRestartsProveNothing(t *testing.T) {
+	t.Parallel()
 	var r Record
 	var views [][]Mark
 	for boot := range uint64(maxStarts + 3) {

@@ -1,6 +1,7 @@
 package lineage
 
 import (
+	"crypto/ed25519"
 	"slices"
 
 	"github.com/covey-mail/covey"
@@ -20,15 +21,44 @@ type Engine struct {
 	Stamp     func() covey.DiskStamp
 }
 
+// An engine is the part of an Engine that a Checker reads.
+type engine struct {
+	Log       *seglog.Log
+	Host      replicaView
+	Directory clusterView
+	Stamp     func() covey.DiskStamp
+}
+
+type replicaView interface {
+	Status() []replica.Status
+	LastCommitted(covey.ShardID) (index, term uint64)
+}
+
+type clusterView interface {
+	Cluster() (covey.ClusterID, uint32)
+	Level() uint32
+	FormerCluster(covey.ClusterID) bool
+	FormerClusters() []string
+	Survivors(covey.ClusterID) []covey.NodeID
+	Node(covey.NodeID) (directory.Node, bool)
+	Nodes() []directory.Node
+	Ever() []covey.NodeID
+	Pin(covey.NodeID) (ed25519.PublicKey, bool)
+	Standbys() directory.Standbys
+	Shards() covey.ShardID
+	ShardMap() (map[covey.ShardID][]covey.NodeID, uint64)
+	Lost(covey.ShardID) bool
+}
+
 // sole reports whether a node is the only voter according to the stored membership, which can change
 // only through an entry in its own log.
-func (e *Engine) sole(id covey.ShardID, self covey.NodeID) (sole bool, confIndex uint64) {
+func (e *engine) sole(id covey.ShardID, self covey.NodeID) (sole bool, confIndex uint64) {
 	conf, confIndex := e.Log.Group(id).ConfState()
 	return slices.Equal(conf.GetVoters(), []uint64{uint64(self)}) && len(conf.GetVotersOutgoing()) == 0, confIndex
 }
 
 // positions describes the replicas before they run.
-func (e *Engine) positions(self covey.NodeID) map[covey.ShardID]Position {
+func (e *engine) positions(self covey.NodeID) map[covey.ShardID]Position {
 	logs := make(map[covey.ShardID]Position)
 	for _, g := range e.Host.Status() {
 		if len(g.Voters) > 0 {
@@ -41,13 +71,13 @@ func (e *Engine) positions(self covey.NodeID) map[covey.ShardID]Position {
 
 // replicas returns the replicas that can be compared. A shard that is lost or not open yet may be
 // created several times, each time with a new log.
-func (e *Engine) replicas() []replica.Status {
+func (e *engine) replicas() []replica.Status {
 	return slices.DeleteFunc(e.Host.Status(), func(g replica.Status) bool {
 		return len(g.Voters) == 0 || g.Group > min(e.Directory.Shards(), maxTips) || e.Directory.Lost(g.Group)
 	})
 }
 
-func (e *Engine) tips(self, other covey.NodeID) map[covey.ShardID]tip {
+func (e *engine) tips(self, other covey.NodeID) map[covey.ShardID]tip {
 	tips := make(map[covey.ShardID]tip)
 	for _, g := range e.replicas() {
 		var t tip
@@ -69,7 +99,7 @@ func (e *Engine) tips(self, other covey.NodeID) map[covey.ShardID]tip {
 }
 
 // logsAt describes the replicas for which another node has sent a tip.
-func (e *Engine) logsAt(self covey.NodeID, tips map[covey.ShardID]tip) map[covey.ShardID]localLog {
+func (e *engine) logsAt(self covey.NodeID, tips map[covey.ShardID]tip) map[covey.ShardID]localLog {
 	// The membership and the commit index are read first, because they are only true of later logs.
 	before := make(map[covey.ShardID]localLog)
 	for _, g := range e.replicas() {
@@ -99,7 +129,7 @@ func (e *Engine) logsAt(self covey.NodeID, tips map[covey.ShardID]tip) map[covey
 }
 
 // voters returns the voters of the directory.
-func (e *Engine) voters() (ids []covey.NodeID) {
+func (e *engine) voters() (ids []covey.NodeID) {
 	conf, _ := e.Log.Group(covey.DirectoryShard).ConfState()
 	for _, id := range conf.GetVoters() {
 		ids = append(ids, covey.NodeID(id))
@@ -107,12 +137,12 @@ func (e *Engine) voters() (ids []covey.NodeID) {
 	return ids
 }
 
-func (e *Engine) removed(id covey.NodeID) bool {
+func (e *engine) removed(id covey.NodeID) bool {
 	m, known := e.Directory.Node(id)
 	return known && m.State == directory.Removed
 }
 
-func (e *Engine) member(id covey.NodeID) bool {
+func (e *engine) member(id covey.NodeID) bool {
 	_, pinned := e.Directory.Pin(id)
 	return pinned
 }

@@ -38,6 +38,9 @@ func (s *Service) Disable(ctx context.Context) error {
 	if err := s.cfg.Directory.CatchUp(ctx); err != nil {
 		return err
 	}
+	if !s.Configured() { // the drop directory may belong to another installation
+		return nil
+	}
 	defer s.Publish()
 	return textedit.Update(ctx, s.cfg.Directory, accountText, func(old string) (string, error) {
 		h := decodeSetting(old)

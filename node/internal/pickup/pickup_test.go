@@ -26,7 +26,7 @@ func check(t *testing.T, err error) {
 func enabled(t *testing.T, dir string) (*Service, *strings.Builder) {
 	log := new(strings.Builder)
 	s := New(Config{Dir: dir, Directory: directorytest.New(t), Ready: func() error { return nil }, Logger: slog.New(slog.NewTextHandler(log, nil))})
-	check(t, s.Enable(t.Context(), directorytest.Add(t, s.cfg.Directory, "host@example.org", "secret")))
+	check(t, s.Enable(t.Context(), directorytest.Add(t, s.cfg.Directory, "host@example.org", "")))
 	t.Cleanup(func() { s.lock.Close() })
 	return s, log
 }

@@ -31,7 +31,7 @@ func TestOnlyARehearsalLeavesTheDirectoryAlone(t *testing.T) {
 			}
 			spool := filepath.Join(t.TempDir(), "drop")
 			s := New(Config{Dir: spool, Directory: dir, Ready: func() error { return nil }, MayRehearse: c.offset, Restored: c.restoredNode})
-			check(t, s.Enable(t.Context(), directorytest.Add(t, dir, "host@example.org", "secret")))
+			check(t, s.Enable(t.Context(), directorytest.Add(t, dir, "host@example.org", "")))
 			defer s.lock.Close()
 			_, err := os.Stat(spool)
 			warnings := s.Warnings(t.Context())

@@ -43,6 +43,13 @@ func TestRewrite(t *testing.T) {
 		"X: 1\n 2\rFrom: boss@a.test\nSender: b@a.test\n": "X: 1\n 2\nFrom: host@a.test\nSender: host@a.test\nReply-To: boss@a.test\nX-Original-From: boss@a.test\n\n",
 		"X: 1\nFrom\n : boss@a.test\n":                    "From: host@a.test\nX: 1\n\nFrom\n : boss@a.test\n",
 		"From:\n\n10%\r20%\r":                             "From: host@a.test\n\n10%\n20%\n",
+		"\ufeffX: 1\n\t2\n\ufeffY: 3":                     "From: host@a.test\nX: 1\n\t2\n\n\ufeffY: 3\n",
+		"Date: 1\nDate: 2\nResent-Bcc: a":                 "From: host@a.test\nDate: 1\n\n",
+		"Message-ID: 1\nMessage-Id: 2":                    "From: host@a.test\nMessage-ID: 1\n\n",
+		"Resent-From: a@x\nResent-Sender: b@x":            "From: host@a.test\nResent-From: host@a.test\nResent-Sender: host@a.test\n\n",
+		"From: shop@a.test, boss@a.test":                  "From: shop@a.test\n\n",
+		"From: Web Shop":                                  "From: Web Shop <host@a.test>\nX-Original-From: Web Shop\n\n",
+		"From: =?utf-8?q?a=0Ab?= <shop@a.test>":           "From: ab <shop@a.test>\n\n",
 		" boss@a.test":                                    "From: host@a.test\n\n boss@a.test\n",
 		long:                                              "From: host@a.test\n\n" + long + "\n",
 	} {

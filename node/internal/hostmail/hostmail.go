@@ -17,16 +17,20 @@ import (
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/node/internal/pickup"
-	"github.com/covey-mail/covey/node/internal/users"
 )
 
 const warningsMethod = peers.Method[admin.Empty, []admin.Finding](cluster.MethodHostMail)
+
+// Users is implemented by *users.Service.
+type Users interface {
+	AddUser(context.Context, admin.UserRequest) (admin.User, error)
+}
 
 // A Config holds the dependencies of a Service.
 type Config struct {
 	Directory *directory.Service
 	Pickup    *pickup.Service // nil if this node has no drop directory
-	Users     *users.Service
+	Users     Users
 	Peers     *peers.Client
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,7 @@ func TestMailWaitsForItsAccount(t *testing.T) {
 	check(t, h.Enable(ctx, account))
 	h.expect("", 1)
 	equal(t, "warnings about the account and the backlog", strings.Count(h.warnings(), "cannot send"), 2)
+	contains(t, h.warnings(), "disabled")
 	settings, err := drop.ReadSettings(h.Dir())
 	check(t, err)
 	equal(t, "settings", settings, drop.Settings{Address: "host@example.org", MaxBytes: h.cfg.MaxBytes})
@@ -201,4 +203,17 @@ func TestDisableLeavesAnotherInstallationAlone(t *testing.T) {
 	equal(t, "locked", s.locked(), false)
 	_, err := drop.ReadSettings(s.Dir())
 	check(t, err)
+}
+
+func TestFilesAreListedOldestFirstAndSettingsNeverExpire(t *testing.T) {
+	t.Parallel()
+	s, _ := enabled(t, t.TempDir())
+	for _, id := range "31750426" {
+		check(t, os.WriteFile(filepath.Join(s.Dir(), string(id)+drop.MessageSuffix), nil, 0o600))
+	}
+	check(t, os.Chtimes(filepath.Join(s.Dir(), drop.SettingsName), time.Time{}, time.Unix(1, 0)))
+	s.survey()
+	paths := slices.Collect(s.paths())
+	equal(t, "files", len(paths), 9)
+	equal(t, "sorted", slices.IsSorted(paths), true)
 }

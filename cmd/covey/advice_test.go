@@ -6,6 +6,7 @@ import (
 )
 
 func TestAdvice(t *testing.T) {
+	t.Parallel()
 	for _, marked := range []string{ // ^ marks where the flag belongs
 		"review it with covey queue list^, then send it with: covey queue release --all^",
 		"run `covey backup set --resume^`, or `covey user set a@example.org --no-migrating^` later",
@@ -25,6 +26,7 @@ func TestAdvice(t *testing.T) {
 }
 
 func TestMisplacedArguments(t *testing.T) {
+	t.Parallel()
 	for args, want := range map[string]string{
 		"import mbox old.mbox ann@example.org": "the address comes first",
 		"export out ann@example.org":           "the address comes first",

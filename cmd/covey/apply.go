@@ -79,7 +79,7 @@ func (c *applyCmd) read(io stdio) (setupfile.Document, error) {
 	if err != nil {
 		return setupfile.Document{}, err
 	}
-	source := setupfile.Source{Name: c.File, Dir: filepath.Dir(c.File), ReadFile: io.readBytes, Getenv: os.Getenv}
+	source := setupfile.Source{Name: c.File, Dir: filepath.Dir(c.File), ReadFile: io.readBytes, Getenv: io.env.get}
 	if c.File == "-" {
 		source.Name = "standard input"
 		if len(text) == 0 {

@@ -330,8 +330,9 @@ func TestApplyAfterRestore(t *testing.T) {
 }
 
 func TestApplyToS3AfterFailure(t *testing.T) {
+	t.Parallel()
 	server := s3test.Start(t)
-	server.Setenv(t)
+	server.Setenv(commandEnv{t})
 	f := &applyFixture{t: t, data: serve(t), dir: t.TempDir()}
 	f.write("backup.key", ok(t, "", "backup", "key", "--new"))
 	file := "[[domain]]\nname = 'example.org'\n[backup]\nto = 's3://" + s3test.Bucket + "/mail/'\nkey_file = 'backup.key'"
@@ -350,10 +351,10 @@ func TestApplyToS3AfterFailure(t *testing.T) {
 
 	server.Intercept(nil)
 	wantText(t, f.converge(file), "create backup", "1 change made")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "rotated")
+	setenv(t, "AWS_SECRET_ACCESS_KEY", "rotated")
 	wantText(t, f.converge(file), "new endpoint, key or credentials")
-	t.Setenv("AWS_ACCESS_KEY_ID", "")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+	setenv(t, "AWS_ACCESS_KEY_ID", "")
+	setenv(t, "AWS_SECRET_ACCESS_KEY", "")
 	wantText(t, f.apply(file), "nothing changed")
 }
 

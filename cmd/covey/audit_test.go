@@ -10,6 +10,7 @@ import (
 )
 
 func TestAuditPrintsSentences(t *testing.T) {
+	t.Parallel()
 	dir := serveWith(t, func(*node.Config) {})
 	ok(t, "", "domain", "add", "example.org", "--data", dir)
 	if r := covey(t, "", "backup", "start", "--data", dir); r.code != 1 || !strings.Contains(r.err, "covey backup set") {
@@ -22,6 +23,7 @@ func TestAuditPrintsSentences(t *testing.T) {
 }
 
 func TestTraceTableHasSubjectsOnlyIfThereAreAny(t *testing.T) {
+	t.Parallel()
 	list := []admin.Traced{{MessageID: "<1@example.org>"}, {Subject: "Plans"}}
 	if heading, rows := traceTable(list[:1]); !strings.HasSuffix(heading, " message-id") || !slices.Contains(rows[0], "<1@example.org>") {
 		t.Errorf("got %s, %q", heading, rows)

@@ -62,7 +62,7 @@ func describeRun(i backup.Info) backupRun {
 
 // Run makes a backup, and records its outcome in the cluster for covey status.
 func (c *backupRunCmd) Run(ctx context.Context, io stdio) error {
-	defer limitBackupHeap()()
+	defer limitBackupHeap(io.env)()
 	client, err := c.client()
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ func wantText(t *testing.T, got string, want ...string) {
 }
 
 func TestBackupToDirectory(t *testing.T) {
+	t.Parallel()
 	data, other, dir := serve(t), serve(t), t.TempDir()
 	dest, key := filepath.Join(dir, "dest"), filepath.Join(dir, "key")
 	args := func(data string, words ...string) []string {
@@ -59,7 +60,8 @@ func TestBackupToDirectory(t *testing.T) {
 }
 
 func TestBackupSettingWithS3(t *testing.T) {
-	s3test.Start(t).Setenv(t)
+	t.Parallel()
+	s3test.Start(t).Setenv(commandEnv{t})
 	data, key := serve(t), filepath.Join(t.TempDir(), "key")
 	wantText(t, fails(t, "", "backup", "set", "--to", "s3://absent/mail", "--key-file", key, "--data", data), "bucket absent does not exist")
 	set := covey(t, "", "backup", "set", "--to", "s3://backups/mail/", "--key-file", key, "--every", "1d", "--at", "02:30", "--pause", "--data", data)
@@ -83,8 +85,9 @@ func TestBackupSettingWithS3(t *testing.T) {
 }
 
 func TestVersionedBucketIsReported(t *testing.T) {
+	t.Parallel()
 	bucket := s3test.Start(t)
-	bucket.Setenv(t)
+	bucket.Setenv(commandEnv{t})
 	bucket.KeepVersions(t, "")
 	data, key := serve(t), filepath.Join(t.TempDir(), "key")
 	const advice = "add a lifecycle rule"
@@ -101,6 +104,7 @@ func TestVersionedBucketIsReported(t *testing.T) {
 }
 
 func TestDamagedBackupIsReported(t *testing.T) {
+	t.Parallel()
 	data, dir := serve(t), t.TempDir()
 	dest := filepath.Join(dir, "dest")
 	args := func(words ...string) []string {
@@ -140,6 +144,7 @@ func TestDamagedBackupIsReported(t *testing.T) {
 
 // Removable disks take turns at one mount point, each with its own repository.
 func TestRepositoriesAtOnePathAreKeptApart(t *testing.T) {
+	t.Parallel()
 	data, dir := serve(t), t.TempDir()
 	dest := filepath.Join(dir, "dest")
 	args := func(word string) []string {

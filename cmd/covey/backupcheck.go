@@ -122,7 +122,7 @@ type backupProblem struct {
 
 // Run checks the repository, and fails if anything is corrupt or missing.
 func (c *backupVerifyCmd) Run(ctx context.Context, io stdio) error {
-	defer limitBackupHeap()()
+	defer limitBackupHeap(io.env)()
 	return c.with(ctx, io, func(d *destination, repo *backup.Repository) error {
 		progress := newBackupProgress(io)
 		started, opts := time.Now(), backup.VerifyOptions{Run: c.RunID, Quick: c.Quick, Progress: progress.show}
@@ -243,7 +243,7 @@ type backupPruned struct {
 
 // Run removes old runs of one cluster.
 func (c *backupPruneCmd) Run(ctx context.Context, io stdio) error {
-	defer limitBackupHeap()()
+	defer limitBackupHeap(io.env)()
 	return c.with(ctx, io, func(d *destination, repo *backup.Repository) error {
 		progress := newBackupProgress(io)
 		opts := backup.PruneOptions{DryRun: c.DryRun, Thorough: c.Thorough, Force: c.Force, Progress: progress.show}

@@ -49,7 +49,7 @@ func runBench(t *testing.T, args ...string) (exit int, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	// Before args, so that they may say otherwise: a POP3 maildrop serves one.
 	head := []string{"bench", args[0], "--no-ceiling", "--users=5", "--conns=4"}
-	exit = run(context.Background(), append(head, args[1:]...), stdio{strings.NewReader(""), &out, &errs})
+	exit = run(context.Background(), append(head, args[1:]...), stdio{strings.NewReader(""), &out, &errs, environOf(t)})
 	return exit, out.String(), errs.String()
 }
 
@@ -91,7 +91,7 @@ func TestBenchTimelineOfShards(t *testing.T) {
 	servertest.TakesLong(t)
 	at := benchNode(t)
 	var list bytes.Buffer
-	if exit := run(context.Background(), []string{"user", "list", "--data", at["data"]}, stdio{strings.NewReader(""), &list, &list}); exit != 0 {
+	if exit := run(context.Background(), []string{"user", "list", "--data", at["data"]}, stdio{strings.NewReader(""), &list, &list, environOf(t)}); exit != 0 {
 		t.Fatalf("user list: %s", &list)
 	}
 	groups, lines := filepath.Join(t.TempDir(), "groups"), filepath.Join(t.TempDir(), "lines")
@@ -159,6 +159,7 @@ func TestBenchSaysWhatToDo(t *testing.T) {
 }
 
 func TestBenchProgressOffATerminal(t *testing.T) {
+	t.Parallel()
 	var errs bytes.Buffer
 	p := &benchProgress{io: stdio{err: &errs}}
 	for i := 1; i <= 25; i++ {

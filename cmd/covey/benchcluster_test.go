@@ -16,6 +16,7 @@ import (
 )
 
 func TestCheckBalance(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		leaders  string // one letter per shard, beginning with the directory
 		third    string // the state of each shard's third replica
@@ -49,7 +50,7 @@ func TestBenchMixKillsANode(t *testing.T) {
 	t.Setenv("TMPDIR", dir)
 	var out, errs bytes.Buffer
 	args := strings.Fields("bench mix --quick --json --nodes=3 --production --kill-node --profile=today")
-	if exit := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs}); exit != 0 {
+	if exit := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs, environOf(t)}); exit != 0 {
 		t.Fatalf("exit %d: %s", exit, &errs)
 	}
 	var res bench.MixResult
@@ -76,6 +77,7 @@ func TestBenchMixKillsANode(t *testing.T) {
 // A server that neither checks nor signs mail must not be reported as having production settings.
 func TestBenchMixVerifiesProductionSettings(t *testing.T) {
 	servertest.TakesLong(t)
+	t.Parallel()
 	cfg := (&benchMixCmd{Profile: "sm01", Remote: "elsewhere.invalid", Auth: true, Users: new(20), Quick: true}).config()
 	sender, err := startBenchSender(cfg.Remote)
 	if err != nil {

@@ -35,7 +35,7 @@ func TestBenchMixQuick(t *testing.T) {
 		var out, errs bytes.Buffer // the latter has progress, on a slow machine
 		kept := t.TempDir()
 		args := []string{"bench", "mix", "--html=" + kept + "/page", "--resume=" + kept + "/run", "--quick", "--warmup=200ms", "--measure=2s", "--cooldown=300ms", "--json", "--profile=" + tt.profile}
-		if exit := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs}); exit != 0 {
+		if exit := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs, environOf(t)}); exit != 0 {
 			t.Fatalf("%s: exit %d: %s", tt.profile, exit, &errs)
 		}
 		var res bench.MixResult
@@ -63,7 +63,7 @@ func TestBenchMixQuick(t *testing.T) {
 			}
 		}
 		errs.Reset()
-		if exit := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs}); exit != 0 || !strings.Contains(errs.String(), "resuming the run of") {
+		if exit := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs, environOf(t)}); exit != 0 || !strings.Contains(errs.String(), "resuming the run of") {
 			t.Errorf("%s: once more: exit %d, %s", tt.profile, exit, &errs)
 		}
 		if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
@@ -91,7 +91,7 @@ func TestBenchMixInterrupted(t *testing.T) {
 	cluster.configure(&cfg)
 	n := cluster.nodes[0]
 	cancel()
-	if err := c.measure(ctx, stdio{strings.NewReader(""), io.Discard, io.Discard}, cfg); !errors.Is(err, context.Canceled) {
+	if err := c.measure(ctx, stdio{strings.NewReader(""), io.Discard, io.Discard, environOf(t)}, cfg); !errors.Is(err, context.Canceled) {
 		t.Errorf("measured after the end: %v", err)
 	}
 	if err := cluster.stop(); err != nil || n.cmd.ProcessState == nil {
@@ -129,6 +129,7 @@ func TestBenchMixUnread(t *testing.T) {
 
 // What a run is to write, and go on from, is looked at before anything starts.
 func TestBenchMixFiles(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	kept := dir + "/kept"
 	if err := os.WriteFile(kept, []byte("no run"), 0o644); err != nil {
@@ -142,7 +143,7 @@ func TestBenchMixFiles(t *testing.T) {
 	} {
 		var out, errs bytes.Buffer
 		args = append([]string{"bench", "mix", "--smtp=127.0.0.1:1", "--pop3=127.0.0.1:1", "--submission=127.0.0.1:1", "--sink=127.0.0.1:0"}, args...)
-		if exit := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs}); exit != 1 || !strings.Contains(errs.String(), want) {
+		if exit := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs, environOf(t)}); exit != 1 || !strings.Contains(errs.String(), want) {
 			t.Errorf("%v: exit %d, %s, want %q", args, exit, &errs, want)
 		}
 	}
@@ -155,6 +156,7 @@ func TestBenchMixFiles(t *testing.T) {
 }
 
 func TestBenchMixCommandLine(t *testing.T) {
+	t.Parallel()
 	for want, args := range map[string][]string{
 		"cannot be combined with addresses": {"--self", "--smtp=127.0.0.1:1"},
 		"one server at a time":              {"--self", "--postfix-dovecot"},
@@ -170,7 +172,7 @@ func TestBenchMixCommandLine(t *testing.T) {
 		"--submission, --imap and":          {"--profile=imap", "--smtp=127.0.0.1:1", "--pop3=127.0.0.1:1", "--submission=127.0.0.1:1", "--sink=127.0.0.1:0"},
 	} {
 		var out, errs bytes.Buffer
-		if exit := run(t.Context(), append([]string{"bench", "mix"}, args...), stdio{strings.NewReader(""), &out, &errs}); exit != 2 || !strings.Contains(errs.String(), want) {
+		if exit := run(t.Context(), append([]string{"bench", "mix"}, args...), stdio{strings.NewReader(""), &out, &errs, environOf(t)}); exit != 2 || !strings.Contains(errs.String(), want) {
 			t.Errorf("%v: exit %d, %s", args, exit, &errs)
 		}
 	}

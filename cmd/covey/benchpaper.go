@@ -142,5 +142,5 @@ func (c *benchPaperCmd) resume(cfg *paper.Config) (unlock func(), err error) {
 
 // paperPart is the entry point of the helper processes started by "bench paper" and its MTAs.
 func paperPart(ctx context.Context, args []string, io stdio) int {
-	return paper.Part(ctx, paper.Process{Args: args, Getenv: os.Getenv, In: io.in, Out: io.out, Err: io.err})
+	return paper.Part(ctx, paper.Process{Args: args, Getenv: io.env.get, In: io.in, Out: io.out, Err: io.err})
 }

@@ -24,7 +24,7 @@ func TestBenchPaperQuick(t *testing.T) {
 	page, resume := filepath.Join(kept, "page"), filepath.Join(kept, "run")
 	args := []string{"bench", "paper", "--quick", "--json", "--html=" + page, "--resume=" + resume}
 	var out, errs bytes.Buffer
-	code := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs})
+	code := run(t.Context(), args, stdio{strings.NewReader(""), &out, &errs, environOf(t)})
 	if strings.Contains(errs.String(), paper.ErrMissing.Error()) {
 		t.Skip(errs.String())
 	}
@@ -60,13 +60,14 @@ func TestBenchPaperQuick(t *testing.T) {
 	// What is done is not done again: another load would have other times.
 	var again bytes.Buffer
 	errs.Reset()
-	if code := run(t.Context(), args, stdio{strings.NewReader(""), &again, &errs}); code != 0 || again.String() != out.String() {
+	if code := run(t.Context(), args, stdio{strings.NewReader(""), &again, &errs, environOf(t)}); code != 0 || again.String() != out.String() {
 		t.Errorf("a run that is done was not taken from %s: exit %d\n%s\n%s\nwant\n%s", resume, code, &errs, &again, &out)
 	}
 }
 
 // Each of two runs would write over what the other has done.
 func TestBenchPaperResumesOneRunAtATime(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "run")
 	c := benchPaperCmd{Resume: dir}
 	unlock, err := c.resume(new(paper.Config))
@@ -84,6 +85,7 @@ func TestBenchPaperResumesOneRunAtATime(t *testing.T) {
 }
 
 func TestBenchPaperRefusesWhatMakesNoSense(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // what is not refused must not begin: it takes an hour
 	for args, want := range map[string]string{
@@ -98,7 +100,7 @@ func TestBenchPaperRefusesWhatMakesNoSense(t *testing.T) {
 		"--systems=covey-3 --nodes=2": "needs at least 3 nodes",
 	} {
 		var errs bytes.Buffer
-		code := run(ctx, append([]string{"bench", "paper"}, strings.Fields(args)...), stdio{strings.NewReader(""), io.Discard, &errs})
+		code := run(ctx, append([]string{"bench", "paper"}, strings.Fields(args)...), stdio{strings.NewReader(""), io.Discard, &errs, environOf(t)})
 		if code != 1 || !strings.Contains(errs.String(), want) {
 			t.Errorf("%s: exit %d, %q, want %q", args, code, &errs, want)
 		}

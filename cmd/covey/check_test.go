@@ -38,6 +38,7 @@ func answers(t *testing.T, list []admin.Comparison) (dir string) {
 }
 
 func TestCheckCluster(t *testing.T) {
+	t.Parallel()
 	alike := []admin.Comparison{
 		{Shard: 0, Index: 7, Replicas: []admin.ComparedReplica{{Node: "a1", Hash: "00ff"}}},
 		{Shard: 1, Index: 9, Replicas: []admin.ComparedReplica{{Node: "a1", Hash: "0102"}, {Node: "a2", Error: "no link"}}},
@@ -71,6 +72,7 @@ func TestCheckCluster(t *testing.T) {
 }
 
 func TestDifferingReplicasInStatus(t *testing.T) {
+	t.Parallel()
 	if state := doctor.ShardState(admin.Shard{ID: 3, Leader: "a1", Differ: []string{"a2", "a3"}}); !strings.Contains(state, "DIFFER on a2, a3") {
 		t.Errorf("state is %q", state)
 	}

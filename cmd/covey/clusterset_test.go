@@ -14,6 +14,7 @@ import (
 
 // The flags of covey user set are written by hand, because some options have a pair of them.
 func TestUserSetHasEveryAccountOption(t *testing.T) {
+	t.Parallel()
 	app, err := kong.New(newCommands())
 	if err != nil {
 		t.Fatal(err)
@@ -37,6 +38,7 @@ func TestUserSetHasEveryAccountOption(t *testing.T) {
 }
 
 func TestSettingColumns(t *testing.T) {
+	t.Parallel()
 	current := settings.ValuesOf(admin.Settings{
 		Replicas: new(3), RebuildAfter: new(int64(600)), Quota: new(int64(0)), KeepDeleted: new(int64(0)), AdminTwoFactor: new(false),
 		ClientHostname: new(""), MTASTS: new("none"), TimeZone: new("UTC"),

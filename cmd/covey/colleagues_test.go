@@ -30,7 +30,8 @@ func TestColleaguesSetting(t *testing.T) {
 }
 
 func TestCalendarShareCommands(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	const team, ann = "team@example.org", "ann@example.org"
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "", "user", "add", team, "--no-password")

@@ -54,6 +54,7 @@ func TestCompact(t *testing.T) {
 }
 
 func TestCompactNamesWhatItSkipped(t *testing.T) {
+	t.Parallel()
 	running, done := admin.NodeCompaction{State: admin.CompactRunning, Erase: true}, admin.NodeCompaction{State: admin.CompactDone, Erase: true}
 	down := admin.NodeCompaction{State: admin.CompactUnreachable, Error: "the node is down"}
 	for _, test := range []struct {
@@ -79,6 +80,7 @@ func TestCompactNamesWhatItSkipped(t *testing.T) {
 }
 
 func TestErasureNoticesCopiesMadeWhileItRuns(t *testing.T) {
+	t.Parallel()
 	done := admin.NodeCompaction{Node: "a", State: admin.CompactDone, Erase: true}
 	copied := admin.NodeCompaction{Node: "a", State: admin.CompactIncomplete, Erase: true, Skipped: []string{"a shard has been copied"}}
 	result := updateCompaction(admin.Compaction{Nodes: []admin.NodeCompaction{done}},
@@ -87,6 +89,7 @@ func TestErasureNoticesCopiesMadeWhileItRuns(t *testing.T) {
 }
 
 func TestCompactPrintsPossibleCopies(t *testing.T) {
+	t.Parallel()
 	var out strings.Builder
 	result := admin.Compaction{QueuedMessages: 2, Autosaves: 1, FormerMainNodes: []string{"n1 (mail1:7000)"}}
 	if err := new(compactCmd).print(stdio{out: &out, err: &out}, result); err != nil {

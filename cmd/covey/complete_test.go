@@ -7,6 +7,7 @@ import (
 
 // What shells are offered is what the program has.
 func TestComplete(t *testing.T) {
+	t.Parallel()
 	for line, want := range map[string]string{
 		"ali": "alias", "alias l": "list", "user list --js": "--json", "completion f": "fish", "user list --data x --js": "--json",
 		"cluster set --replicas x": "", "complet": "completion",

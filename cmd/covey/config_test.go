@@ -33,6 +33,7 @@ func configFile(t *testing.T, content string) string {
 const sample = "../../deploy/covey.toml"
 
 func TestSampleFileIsTheDefaults(t *testing.T) {
+	t.Parallel()
 	got, err := configSource{file: sample, getenv: environment(nil)}.load()
 	if err != nil {
 		t.Fatal(err)
@@ -51,6 +52,7 @@ func emptyAsNil(list []string) []any {
 }
 
 func TestSampleFileHasEveryKey(t *testing.T) {
+	t.Parallel()
 	b, err := os.ReadFile(sample)
 	if err != nil {
 		t.Fatal(err)
@@ -78,6 +80,7 @@ func TestSampleFileHasEveryKey(t *testing.T) {
 }
 
 func TestEveryKeyIsAVariable(t *testing.T) {
+	t.Parallel()
 	_ = eachKey(reflect.ValueOf(new(node.Config)).Elem(), func(path string, v reflect.Value) error {
 		text, want := "some text", reflect.ValueOf("some text")
 		switch v.Interface().(type) {
@@ -111,6 +114,7 @@ func TestEveryKeyIsAVariable(t *testing.T) {
 }
 
 func TestPrecedence(t *testing.T) {
+	t.Parallel()
 	file := configFile(t, "[node]\ndata = \"/file\"\nhostname = \"file.example\"\n[limits]\nrecipients = 7\nquota = 7\n[listen]\npop3 = []\n[cluster]\nreplicas = 1\n")
 	env := map[string]string{"COVEY_NODE_DATA": "/env", "COVEY_LIMITS_QUOTA": "8", "COVEY_LISTEN_POP3S": "", "COVEY_CLUSTER_JOIN": "c:3"}
 	for _, tt := range []struct {
@@ -157,6 +161,7 @@ func TestPrecedence(t *testing.T) {
 }
 
 func TestBadConfiguration(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ name, file, say string }{
 		{"unknown key", "[node]\ndata = \"/d\"\ncolour = \"red\"\n", `line 3: unknown key "node.colour"`},
 		{"unknown table", "[node]\n\n[nodes]\nx = 1\n", `line 3: unknown key "nodes"`},
@@ -203,6 +208,7 @@ func TestBadConfiguration(t *testing.T) {
 }
 
 func TestUnits(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]func(*node.Config){
 		"[Limits]\nQuota = \"2G\"":                           func(c *node.Config) { c.Limits.Quota = 2 << 30 },
 		"[limits]\nmessage_size = \"50MiB\"\nquota = \"2G\"": func(c *node.Config) { c.Limits.Quota = 2 << 30 },
@@ -233,6 +239,7 @@ func TestUnits(t *testing.T) {
 
 // Without a word on where the node is, it is where the manual puts it.
 func TestUsualPlaces(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file := configFile(t, "[node]\nhostname = \"usual.example\"")
 	for _, tt := range []struct {
@@ -263,6 +270,7 @@ func TestUsualPlaces(t *testing.T) {
 
 // The README's command names the folder, and so leaves out a file that was written for it later.
 func TestUsualFileIsPassedOver(t *testing.T) {
+	t.Parallel()
 	usual := installPaths{file: configFile(t, ""), data: "/usual"}
 	for _, tt := range []struct {
 		s    configSource
@@ -284,6 +292,7 @@ func TestUsualFileIsPassedOver(t *testing.T) {
 
 // A node that has a configuration file is not to be started without it.
 func TestHowToStart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file := configFile(t, "")
 	env := environment(map[string]string{"COVEY_NODE_DATA": dir})
@@ -311,6 +320,7 @@ func TestHowToStart(t *testing.T) {
 }
 
 func TestUnknownVariables(t *testing.T) {
+	t.Parallel()
 	got := unknownVariables([]string{"HOME=/", "COVEY_LIMITS_QOUTA=1", "COVEY_NODE_DATA=/d", "COVEY_SERVICE_HOST=::", "COVEY_PORT_25_TCP=x", "COVEY_HOSTNAME=a"})
 	if len(got) != 2 || !strings.Contains(got[0], "COVEY_LIMITS_QUOTA") || !strings.Contains(got[1], "COVEY_NODE_HOSTNAME") {
 		t.Errorf("got %q", got)

@@ -7,6 +7,7 @@ import (
 )
 
 func TestReplicaListShowsCopyProgress(t *testing.T) {
+	t.Parallel()
 	for want, p := range map[string]admin.CopyProgress{
 		"n (copying)":                                   {},
 		"n (copying: 25% of 4.0 GiB)":                   {Sent: 1 << 30, Size: 4 << 30},

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"os"
 	"os/signal"
 	"reflect"
 	"slices"
@@ -29,7 +28,7 @@ func (deliverCmd) Help() string {
 func deliver(ctx context.Context, args []string, io stdio) int {
 	signal.Ignore(syscall.SIGPIPE) // the exit code matters even if nobody reads the output
 	return lda.Run(ctx, lda.Invocation{
-		Name: "covey deliver", Version: programVersion(), Args: args, Getenv: os.LookupEnv,
+		Name: "covey deliver", Version: programVersion(), Args: args, Getenv: io.env.lookup,
 		In: io.in, Out: io.out, Err: io.err,
 	})
 }

@@ -13,6 +13,7 @@ import (
 // TestDeliver: the agent finds the node as other commands do, and its exit codes are those
 // of the node's replies.
 func TestDeliver(t *testing.T) {
+	t.Parallel()
 	dir := serveWith(t, func(cfg *node.Config) {
 		cfg.Listen.LMTP = []string{"unix:" + filepath.Join(cfg.Node.Data, "lmtp.sock")}
 		cfg.Limits.MessageSize = 100_000
@@ -52,6 +53,7 @@ func TestDeliver(t *testing.T) {
 // TestDeliverIsDescribed: help, manual and completion have the agent's flags, which are not
 // read by the parser of the other commands.
 func TestDeliverIsDescribed(t *testing.T) {
+	t.Parallel()
 	for _, args := range [][]string{{"help", "deliver"}, {"deliver", "--help"}, {"manual"}, {"complete", "--", "deliver", "--"}} {
 		if text := strings.ReplaceAll(ok(t, "", args...), `\-`, "-"); !strings.Contains(text, "--bounce-full") {
 			t.Errorf("%q lacks a flag:\n%.3000s", args, text)

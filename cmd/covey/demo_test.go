@@ -47,6 +47,7 @@ func TestDemoTrickleCounts(t *testing.T) {
 }
 
 func TestDemoRejectsOtherSizes(t *testing.T) {
+	t.Parallel()
 	cluster := t.TempDir()
 	single := demoNodeDir(cluster, 1)
 	if err := os.Mkdir(single, 0o700); err != nil {
@@ -69,6 +70,7 @@ func TestDemoRejectsOtherSizes(t *testing.T) {
 }
 
 func TestDemoInputCutsLongLines(t *testing.T) {
+	t.Parallel()
 	lines := make(chan string, 10)
 	readDemoInput(t.Context(), strings.NewReader(strings.Repeat("x", 8192)+"quit\nkill 2\r\nstart 2"), lines)
 	if len(lines) != 3 {

@@ -27,7 +27,7 @@ func (c *demoCmd) runCluster(ctx context.Context, io stdio, dir string) (err err
 	if hasNode(dir) {
 		return fmt.Errorf("%s has the data of a single node: leave out --nodes, or use another directory", dir)
 	}
-	screen := &demoScreen{out: io.out, plain: c.Log || os.Getenv("TERM") == "dumb"}
+	screen := &demoScreen{out: io.out, plain: c.Log || io.env.get("TERM") == "dumb"}
 	remote, err := openSink(screen)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 )
 
 func TestSystemdUnitDoesNotHinderTheNode(t *testing.T) {
+	t.Parallel()
 	unit, err := os.ReadFile("../../deploy/systemd/covey.service")
 	if err != nil {
 		t.Fatal(err)

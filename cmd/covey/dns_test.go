@@ -18,11 +18,12 @@ import (
 // An operator brings the old server's key along, publishes what is printed, and later lets
 // a new key take its place.
 func TestKeysAndRecords(t *testing.T) {
+	t.Parallel()
 	dns := dnsstub.Start(t, 0)
 	dir := serveWith(t, func(cfg *node.Config) {
 		cfg.Outbound = node.OutboundConfig{Resolver: []string{dns.Addr()}, Port: 25, Source: []string{"127.0.0.1"}, Allow: []string{"127.0.0.0/8"}}
 	})
-	t.Setenv("COVEY_NODE_DATA", dir)
+	setenv(t, "COVEY_NODE_DATA", dir)
 	ok(t, "", "domain", "add", "example.org.")
 	private, err := sign.NewKey()
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 // Commands and flags of covey that a document names are there.
 func TestDocsNameCommandsThatExist(t *testing.T) {
+	t.Parallel()
 	parser, err := kong.New(newCommands())
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,29 @@ import (
 
 const variablePrefix = "COVEY_"
 
+// An environ is a command's environment, in the format of os.Environ. TMPDIR, TZ and the variables
+// that child processes inherit still come from the process, where the standard library reads them.
+type environ []string
+
+// lookup is like os.LookupEnv.
+func (e environ) lookup(name string) (string, bool) {
+	for _, entry := range e {
+		if value, found := strings.CutPrefix(entry, name+"="); found {
+			return value, true
+		}
+	}
+	return "", false
+}
+
+// get is like os.Getenv.
+func (e environ) get(name string) string {
+	value, _ := e.lookup(name)
+	return value
+}
+
+// An environSetter is a command that embeds dataFlags.
+type environSetter interface{ setEnviron(environ) }
+
 // envName returns the environment variable for a configuration key, given as "table.key".
 func envName(path string) string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(path, ".", "_"))
@@ -27,9 +50,9 @@ func knownVariables() (names []string) {
 
 // unknownVariables returns a warning for each COVEY_ variable that is not a setting. It skips the
 // variables that Kubernetes sets for a service named covey.
-func unknownVariables(environ []string) (warnings []string) {
+func unknownVariables(env environ) (warnings []string) {
 	known := knownVariables()
-	for _, entry := range environ {
+	for _, entry := range env {
 		name, _, _ := strings.Cut(entry, "=")
 		if !strings.HasPrefix(name, variablePrefix) || strings.Contains(name, "_SERVICE_") || strings.Contains(name, "_PORT") || name == testSegmentVariable {
 			continue

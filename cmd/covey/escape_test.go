@@ -8,6 +8,7 @@ import (
 )
 
 func TestControlsAreVisible(t *testing.T) {
+	t.Parallel()
 	for in, want := range map[string]string{
 		"plain\ttext\n": "plain\ttext\n", "Müller 中文 👩‍🚀\n": "Müller 中文 👩‍🚀\n",
 		"\x1b[2J\a\r": `\u001b[2J\u0007\u000d`, "a\u202egpj.exe": `a\u202egpj.exe`, "\u2066x\u2069": `\u2066x\u2069`,
@@ -22,6 +23,7 @@ func TestControlsAreVisible(t *testing.T) {
 
 // A script reads what was there, and a terminal shows it.
 func TestControlsInJSONAndTables(t *testing.T) {
+	t.Parallel()
 	const name = "a\u202eb\u009bc\x1bd\ne\tf"
 	var out bytes.Buffer
 	std := stdio{out: printer{w: &out}}

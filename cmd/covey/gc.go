@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"os"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -27,8 +26,8 @@ const (
 // limitHeap limits the Go runtime to 5/8 of the node's memory, unless GOMEMLIMIT is set. The rest
 // is for SQLite's pages, the binary and the kernel's socket buffers. It returns a function that
 // restores the previous limit.
-func limitHeap(memory int64) (undo func()) {
-	if os.Getenv("GOMEMLIMIT") != "" || memory <= 0 {
+func limitHeap(env environ, memory int64) (undo func()) {
+	if env.get("GOMEMLIMIT") != "" || memory <= 0 {
 		return func() {}
 	}
 	before := debug.SetMemoryLimit(memory / 8 * 5)
@@ -51,8 +50,8 @@ func newGCTuner() *gcTuner {
 
 // run tunes the collector until ctx is canceled, and then restores its setting. It does nothing if
 // the operator has set GOGC.
-func (c *gcTuner) run(ctx context.Context) {
-	if os.Getenv("GOGC") != "" {
+func (c *gcTuner) run(ctx context.Context, env environ) {
+	if env.get("GOGC") != "" {
 		return
 	}
 	before := debug.SetGCPercent(gcDefault)

@@ -6,6 +6,7 @@ import (
 )
 
 func TestGCPercent(t *testing.T) {
+	t.Parallel()
 	const mib = 1 << 20
 	for _, c := range []struct {
 		name            string
@@ -38,6 +39,7 @@ func TestCollectorSeesAllocations(t *testing.T) {
 }
 
 func TestMemoryIsGivenBackOnce(t *testing.T) {
+	t.Parallel()
 	c := newGCTuner()
 	var at []int
 	for i := range 10 * gcIdleIntervals {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -16,9 +17,17 @@ import (
 )
 
 // TestMain is also main, for commands that start others of this program.
+//
+// Tests are parallel unless they depend on the whole process: its environment (use setenv instead),
+// directory, heap or limits, page sizes, or the demo's fixed ports. Tests that start a program are
+// serial too, because a child briefly holds the locks of other tests' data directories.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		main()
+	}
+	// Tests with a node wait most of the time, for the disk or for a queue.
+	if err := flag.Set("test.parallel", "6"); err != nil {
+		panic(err)
 	}
 	servertest.VerifyTestMain(m)
 }
@@ -81,7 +90,7 @@ type result struct {
 func covey(t *testing.T, in string, args ...string) result {
 	t.Helper()
 	var out, errs bytes.Buffer
-	code := run(t.Context(), args, stdio{strings.NewReader(in), &out, &errs})
+	code := run(t.Context(), args, stdio{strings.NewReader(in), &out, &errs, environOf(t)})
 	return result{code, out.String(), errs.String()}
 }
 

@@ -11,6 +11,7 @@ import (
 )
 
 func TestEveryCommandHasAGroup(t *testing.T) {
+	t.Parallel()
 	var want, got []string
 	for _, n := range kong.Must(newCommands()).Model.Children {
 		if !n.Hidden {
@@ -28,6 +29,7 @@ func TestEveryCommandHasAGroup(t *testing.T) {
 }
 
 func TestOverviewFitsOnAScreen(t *testing.T) {
+	t.Parallel()
 	const maxLines, maxColumns = 30, 80
 	if n := strings.Count(overview, "\n"); n > maxLines {
 		t.Errorf("the overview has %d lines, want at most %d", n, maxLines)
@@ -40,6 +42,7 @@ func TestOverviewFitsOnAScreen(t *testing.T) {
 }
 
 func TestMissingSubcommandListsTheChoices(t *testing.T) {
+	t.Parallel()
 	for args, want := range map[string]string{"user": "user rename", "domain key": "domain key rotate"} {
 		r := covey(t, "", strings.Fields(args)...)
 		if r.code != 2 || r.out != "" || !strings.Contains(r.err, want) {

@@ -13,6 +13,7 @@ import (
 )
 
 func TestInitEnablesHostMail(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file, data, spool := filepath.Join(dir, "covey.toml"), filepath.Join(dir, "data"), filepath.Join(dir, "drop")
 	text := fmt.Sprintf("[node]\ndrop = %q\n[cluster]\nshards = 1\n[limits]\ndisk_reserve = \"1MiB\"\n[outbound]\nresolver = [%q]\n[listen]\n", spool, dnsstub.Start(t, 0).Addr())
@@ -33,7 +34,7 @@ func TestInitEnablesHostMail(t *testing.T) {
 	if exists(spool) {
 		t.Error("init created the drop directory, which must belong to the node's user")
 	}
-	cfg, err := configSource{file: file, getenv: os.LookupEnv}.load()
+	cfg, err := configSource{file: file, getenv: environOf(t).lookup}.load()
 	if err != nil || cfg.Node.Drop != spool {
 		t.Fatalf("got drop = %q, %v; want %q", cfg.Node.Drop, err, spool)
 	}

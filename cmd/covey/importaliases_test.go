@@ -9,7 +9,8 @@ import (
 )
 
 func TestImportSecondaryAddresses(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "firm.test")
 	const file = "Display name,User principal name,Proxy addresses\n" +
 		"Mia,mia@firm.test,smtp:Info@firm.test+SMTP:mia@firm.test+SIP:sip@firm.test+smtp:kai@firm.test+smtp:m@t.onmicrosoft.com\n" +

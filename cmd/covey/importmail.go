@@ -289,7 +289,7 @@ func (c *importIMAPCmd) password(ctx context.Context, std stdio) (string, error)
 		return "", err
 	}
 	defer f.Close()
-	password, err := readPassword(ctx, stdio{f, std.out, std.err}, "Password on the old server: ")
+	password, err := readPassword(ctx, stdio{f, std.out, std.err, std.env}, "Password on the old server: ")
 	if err != nil {
 		return "", fmt.Errorf("%s: expected the password on the first line, in UTF-8", c.PasswordFile)
 	}

@@ -13,6 +13,7 @@ import (
 )
 
 func TestImportMail(t *testing.T) {
+	t.Parallel()
 	data, dir := "--data="+serve(t), t.TempDir()
 	ok(t, "", "domain", "add", "example.org", data)
 	ok(t, "alice@example.org {PLAIN}long-password\nbob@example.org {PLAIN}long-password\n", "user", "import", "-", data)

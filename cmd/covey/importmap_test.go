@@ -9,6 +9,7 @@ import (
 )
 
 func TestFolderMap(t *testing.T) {
+	t.Parallel()
 	var m folderMap
 	for _, rule := range []string{"Sent Items=Sent", "a=b=c", "Work/= Job/ ", "Sent Items=Sent"} {
 		if err := m.add(rule); err != nil {
@@ -26,6 +27,7 @@ func TestFolderMap(t *testing.T) {
 }
 
 func TestImportMapsFoldersAndSkipsMassDeletion(t *testing.T) {
+	t.Parallel()
 	data, dir := "--data="+serve(t), t.TempDir()
 	ok(t, "", "domain", "add", "example.org", data)
 	ok(t, "alice@example.org {PLAIN}long-password\n", "user", "import", "-", data)

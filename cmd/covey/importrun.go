@@ -76,7 +76,7 @@ func (f importFlags) run(ctx context.Context, std stdio, jobs []importer.Job, op
 			return err
 		}
 	}
-	if os.Getenv("GOMEMLIMIT") == "" && os.Getenv("GOGC") == "" {
+	if std.env.get("GOMEMLIMIT") == "" && std.env.get("GOGC") == "" {
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(importHeapLimit))
 		defer debug.SetGCPercent(debug.SetGCPercent(300))
 	}

@@ -8,6 +8,7 @@ import (
 )
 
 func TestOAuthTokenFileIsReadForEveryLogin(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	tokens, err := oauthFlags{TokenFile: filepath.Join(dir, "{user}.token")}.tokens(stdio{})
 	if err != nil {
@@ -29,6 +30,7 @@ func TestOAuthTokenFileIsReadForEveryLogin(t *testing.T) {
 }
 
 func TestOAuthTokenFromStandardInputIsKept(t *testing.T) {
+	t.Parallel()
 	tokens, err := oauthFlags{TokenFile: "-"}.tokens(stdio{in: strings.NewReader("one\n")})
 	if err != nil {
 		t.Fatal(err)

@@ -77,23 +77,23 @@ func (c *initCmd) Validate() error {
 // It checks its input before it changes anything, and can be run again after a failure.
 func (c *initCmd) Run(ctx context.Context, io stdio) error {
 	std := standardPaths()
-	file, err := openConfigEditor(c.configPath(std))
+	file, err := openConfigEditor(c.configPath(std, io.env))
 	if err != nil {
 		return err
 	}
-	src := configSource{data: c.Data, offset: c.PortOffset, getenv: os.LookupEnv}
+	src := configSource{data: c.Data, offset: c.PortOffset, getenv: io.env.lookup}
 	if file.exists {
 		src.file = file.path
 	}
 	src.standard.data = std.data
-	if src.file == "" && c.Data == "" && os.Getenv(dataVariable) == "" {
+	if src.file == "" && c.Data == "" && io.env.get(dataVariable) == "" {
 		src.data = std.data
 	}
 	cfg, err := src.load()
 	if err != nil {
 		return err
 	}
-	if err := c.checkDataDir(cfg.Node.Data, std); err != nil {
+	if err := c.checkDataDir(cfg.Node.Data, std, io.env); err != nil {
 		return err
 	}
 	if err := c.complete(ctx, io, cfg); err != nil {
@@ -153,8 +153,8 @@ func webmailURL(cfg node.Config) string {
 
 // configPath returns the configuration file to write. The standard file is only for the standard
 // node, so that setting up a second data directory cannot change it.
-func (c *initCmd) configPath(std installPaths) string {
-	if data := cmp.Or(c.Data, os.Getenv(dataVariable)); c.Config == "" && data != "" && absolute(data) != std.data {
+func (c *initCmd) configPath(std installPaths, env environ) string {
+	if data := cmp.Or(c.Data, env.get(dataVariable)); c.Config == "" && data != "" && absolute(data) != std.data {
 		return filepath.Join(absolute(data), "covey.toml")
 	}
 	return absolute(cmp.Or(c.Config, std.file))
@@ -169,13 +169,13 @@ func (c *initCmd) startCommand(file string, std installPaths) string {
 
 // checkDataDir rejects a data directory that this command cannot safely use. A stopped node that has
 // served may belong to a larger cluster or have queued mail, so only its operator may start it.
-func (c *initCmd) checkDataDir(data string, std installPaths) error {
+func (c *initCmd) checkDataDir(data string, std installPaths, env environ) error {
 	switch last := lastStart(data); {
 	case !hasNode(data):
 	case len(c.Join) > 0 && !last.New:
 		return fmt.Errorf("the node in %s already has a cluster, and only a new node can join: stop it and move that directory aside", data)
 	case len(c.Join) == 0 && !last.Prepared && !node.Runs(data):
-		start := configSource{file: c.Config, data: c.Data, getenv: os.LookupEnv, standard: std}.startHint(data)
+		start := configSource{file: c.Config, data: c.Data, getenv: env.lookup, standard: std}.startHint(data)
 		return fmt.Errorf("%s already contains a node, which is stopped: start it and run covey init again (%s)", data, start)
 	}
 	return nil

@@ -43,6 +43,7 @@ func wantFindings(t *testing.T, text string, want ...string) {
 }
 
 func TestInitThenDoctor(t *testing.T) {
+	t.Parallel()
 	dns := dnsstub.Start(t, 0)
 	dns.Set("mail.example.org", "A", "192.0.2.1")
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
@@ -74,7 +75,7 @@ func TestInitThenDoctor(t *testing.T) {
 	}
 	wantFindings(t, diagnose(t, "--data", data, "--domain", "example.org"), "problem node", r.Start, "problem dns MX record", "problem ptr", "is in use by another program", "self-signed")
 
-	cfg, err := configSource{file: file, getenv: os.LookupEnv}.load()
+	cfg, err := configSource{file: file, getenv: environOf(t).lookup}.load()
 	if err != nil || cfg.TLS.ACME {
 		t.Fatalf("%v, %+v", err, cfg.TLS)
 	}
@@ -98,14 +99,15 @@ func TestInitThenDoctor(t *testing.T) {
 }
 
 func TestHostWithoutPublicAddress(t *testing.T) {
+	t.Parallel()
 	dns := dnsstub.Start(t, 0)
 	dns.Set("mail.example.org", "A", "10.0.0.7")
 	dns.Set("example.org", "TXT", `"v=spf1 -all"`)
 	data := serveWith(t, func(cfg *node.Config) {
 		cfg.Outbound = node.OutboundConfig{Resolver: []string{dns.Addr()}, Port: 25, Source: []string{"127.0.0.1"}}
 	})
-	t.Setenv("COVEY_OUTBOUND_RESOLVER", dns.Addr())
-	t.Setenv("COVEY_NODE_HOSTNAME", "mail.example.org")
+	setenv(t, "COVEY_OUTBOUND_RESOLVER", dns.Addr())
+	setenv(t, "COVEY_NODE_HOSTNAME", "mail.example.org")
 	ok(t, "", "domain", "add", "example.org", "--data", data)
 	const why = "Covey cannot determine the public IP address of mail.example.org: the name resolves to 10.0.0.7, which is not a public address"
 	r := covey(t, "", "domain", "dns", "example.org", "--check", "--data", data)
@@ -120,6 +122,7 @@ func TestHostWithoutPublicAddress(t *testing.T) {
 }
 
 func TestJoiningLeadsToAClientHostname(t *testing.T) {
+	t.Parallel()
 	dns := dnsstub.Start(t, 0)
 	member := func(cfg *node.Config) {
 		cfg.Listen.Peer, cfg.Listen.Gossip = []string{servertest.Address(t)}, []string{"127.0.0.1:0"}
@@ -132,7 +135,7 @@ func TestJoiningLeadsToAClientHostname(t *testing.T) {
 	wantFindings(t, r.out+r.err, "covey cluster set --client-hostname NAME")
 
 	serveWith(t, func(cfg *node.Config) { member(cfg); cfg.Cluster.Join, cfg.Cluster.SecretFile = join, secret })
-	t.Setenv("COVEY_OUTBOUND_RESOLVER", dns.Addr())
+	setenv(t, "COVEY_OUTBOUND_RESOLVER", dns.Addr())
 	wantFindings(t, diagnose(t, "--data", data), "warning dns the cluster has no client host name", "--client-hostname NAME")
 	servertest.WaitFor(t, "the name is set", func() bool {
 		return covey(t, "", "cluster", "set", "--client-hostname", "all.example.org", "--data", data).code == 0
@@ -143,6 +146,7 @@ func TestJoiningLeadsToAClientHostname(t *testing.T) {
 }
 
 func TestEditingThePackagedConfiguration(t *testing.T) {
+	t.Parallel()
 	f, err := openConfigEditor("../../deploy/covey.toml")
 	if err != nil {
 		t.Fatal(err)
@@ -161,6 +165,7 @@ func TestEditingThePackagedConfiguration(t *testing.T) {
 }
 
 func TestDoctorComparesTheClock(t *testing.T) {
+	t.Parallel()
 	server, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

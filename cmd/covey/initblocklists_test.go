@@ -11,6 +11,7 @@ import (
 
 // The test stops before init would start a node, which must never query a real list.
 func TestInitOffersBlocklists(t *testing.T) {
+	t.Parallel()
 	for answers, want := range map[string][]string{
 		"\n":                    nil,
 		"yes\nSpamhaus, psbl\n": {"zen.spamhaus.org=127.0.0.[2..11]", "psbl.surriel.com"},
@@ -21,7 +22,7 @@ func TestInitOffersBlocklists(t *testing.T) {
 		}
 		c, cfg := initCmd{Hostname: "mail.example.org", Account: "ann@example.org", ACME: new(false)}, node.DefaultConfig(t.TempDir(), 0)
 		out := newLines()
-		if err := c.complete(t.Context(), stdio{program, out, out}, cfg); err != nil {
+		if err := c.complete(t.Context(), stdio{program, out, out, environOf(t)}, cfg); err != nil {
 			t.Fatal(err)
 		}
 		written := slices.ContainsFunc(c.settings(&cfg), func(s setting) bool { return s.key == "blocklists" })

@@ -6,7 +6,8 @@ import (
 )
 
 func TestJunkExceptions(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "secret\n", "user", "add", "ann@example.org")
 	for _, step := range []struct {

@@ -18,18 +18,19 @@ import (
 func quietly(t *testing.T) {
 	t.Helper()
 	for _, s := range []string{"SMTP", "SUBMISSION", "SUBMISSIONS", "LMTP", "IMAP", "IMAPS", "POP3", "POP3S", "METRICS"} {
-		t.Setenv("COVEY_LISTEN_"+s, "")
+		setenv(t, "COVEY_LISTEN_"+s, "")
 	}
-	t.Setenv("COVEY_LISTEN_PEER", "127.0.0.1:0")
-	t.Setenv("COVEY_LISTEN_GOSSIP", "127.0.0.1:0")
-	t.Setenv("COVEY_CLUSTER_SHARDS", "2")
-	t.Setenv("COVEY_NODE_HOSTNAME", "mail.example.org")
-	t.Setenv("COVEY_LIMITS_DISK_RESERVE", "1048576")
+	setenv(t, "COVEY_LISTEN_PEER", "127.0.0.1:0")
+	setenv(t, "COVEY_LISTEN_GOSSIP", "127.0.0.1:0")
+	setenv(t, "COVEY_CLUSTER_SHARDS", "2")
+	setenv(t, "COVEY_NODE_HOSTNAME", "mail.example.org")
+	setenv(t, "COVEY_LIMITS_DISK_RESERVE", "1048576")
 }
 
 // A folder that was mistyped becomes a new node: nobody must be left to find that out by
 // missing mail.
 func TestServeTellsOfANewNode(t *testing.T) {
+	t.Parallel()
 	quietly(t)
 	top := t.TempDir()
 	for _, name := range []string{"covey", "cvoey"} {
@@ -50,7 +51,7 @@ func TestServeTellsOfANewNode(t *testing.T) {
 	}
 
 	// The node that was meant has the ports, and keeps the new one from serving.
-	t.Setenv("COVEY_LISTEN_METRICS", "192.0.2.1:1")
+	setenv(t, "COVEY_LISTEN_METRICS", "192.0.2.1:1")
 	dir := filepath.Join(top, "coveey")
 	for range 2 {
 		if r := covey(t, "", "serve", "--data", dir); r.code != 1 || !strings.Contains(r.err, "NEW NODE: created in "+dir) {
@@ -60,6 +61,7 @@ func TestServeTellsOfANewNode(t *testing.T) {
 }
 
 func TestFailedJoinIsNotAnnounced(t *testing.T) {
+	t.Parallel()
 	quietly(t)
 	if r := covey(t, "", "serve", "--data", t.TempDir(), "--join", "127.0.0.1:1"); r.code != 1 || strings.Contains(r.err, "has joined") || strings.Contains(r.err, "new member") {
 		t.Errorf("a join without the secret: %+v", r)
@@ -67,6 +69,7 @@ func TestFailedJoinIsNotAnnounced(t *testing.T) {
 }
 
 func TestSiblingNodesSkipsDemos(t *testing.T) {
+	t.Parallel()
 	top := t.TempDir()
 	for _, name := range []string{demoDirPrefix + "1", "mail"} {
 		if err := os.CopyFS(filepath.Join(top, name), fstest.MapFS{"node.toml": {}}); err != nil {
@@ -80,6 +83,7 @@ func TestSiblingNodesSkipsDemos(t *testing.T) {
 
 // A node that began without --join does not join later, and says so.
 func TestServeTellsOfANodeThatStaysAlone(t *testing.T) {
+	t.Parallel()
 	quietly(t)
 	dir := t.TempDir()
 	for i, args := range [][]string{{}, {"--join", "127.0.0.1:1"}, {}} {
@@ -104,6 +108,7 @@ func TestHomeOfNobody(t *testing.T) {
 
 // Who finds a node stopped is told of the flags that it had.
 func TestHintHasTheFlags(t *testing.T) {
+	t.Parallel()
 	quietly(t)
 	dir := filepath.Join(t.TempDir(), "a b")
 	out, _, end := inBackground(t, "serve", "--data", dir, "--port-offset", "12000", "--replicas", "1")
@@ -132,6 +137,7 @@ func TestHintHasTheFlags(t *testing.T) {
 
 // Every flag of serve is in the command that starts the node again.
 func TestAgain(t *testing.T) {
+	t.Parallel()
 	given := serveCmd{
 		Config: "/etc/c.toml", Data: "/data", Hostname: "mx.example.org", PortOffset: 7, Join: []string{"a:1", "[::1]:2"}, SecretFile: "/a 'secret'", Init: true, Replicas: 3,
 	}
@@ -165,6 +171,7 @@ func TestAgain(t *testing.T) {
 
 // What root did in a folder of the service's user must not keep that from starting.
 func TestServeByRoot(t *testing.T) {
+	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("needs root")
 	}
@@ -187,6 +194,7 @@ func TestServeByRoot(t *testing.T) {
 
 // A service is started as one: by hand its files would come to belong to root.
 func TestHintOfAService(t *testing.T) {
+	t.Parallel()
 	dir, unit := t.TempDir(), configFile(t, "[Unit]")
 	usual := installPaths{data: dir, units: []string{"/no/such/unit", unit}}
 	if got := (configSource{standard: usual, getenv: environment(nil)}).startHint(dir); got != "systemctl start covey" {
@@ -198,6 +206,7 @@ func TestHintOfAService(t *testing.T) {
 }
 
 func TestHostnameFlagOverridesEnvironmentAndFile(t *testing.T) {
+	t.Parallel()
 	quietly(t)
 	dir, file := t.TempDir(), configFile(t, "[node]\nhostname = \"file.example.org\"\n")
 	out, _, _ := inBackground(t, "serve", "--config", file, "--data", dir, "--hostname", "flag.example.org")
@@ -211,8 +220,9 @@ func TestHostnameFlagOverridesEnvironmentAndFile(t *testing.T) {
 }
 
 func TestFirstStartPrintsNextSteps(t *testing.T) {
+	t.Parallel()
 	quietly(t)
-	t.Setenv("COVEY_LISTEN_SMTP", "127.0.0.1:0")
+	setenv(t, "COVEY_LISTEN_SMTP", "127.0.0.1:0")
 	dir := t.TempDir()
 	for _, first := range []bool{true, false} {
 		out, errs, end := inBackground(t, "serve", "--data", dir)

@@ -86,7 +86,7 @@ type commands struct {
 
 func main() {
 	args := commandArgs(os.Args)
-	io := stdio{os.Stdin, os.Stdout, os.Stderr}
+	io := stdio{os.Stdin, os.Stdout, os.Stderr, os.Environ()}
 	if isSendmail(args) { // a signal must kill it, or it would send half a message
 		os.Exit(run(context.Background(), args, io))
 	}
@@ -112,7 +112,7 @@ func run(ctx context.Context, args []string, io stdio) int {
 	io.out, io.err = printer{w: io.out}, printer{w: io.err}
 	args, help := helpRequest(args)
 	args = joinNegative(flagsLast(args))
-	for _, w := range unknownVariables(os.Environ()) {
+	for _, w := range unknownVariables(io.env) {
 		io.warn("%s", w)
 	}
 	ctx = notice.With(ctx, func(text string) { io.warn("%s", text) })
@@ -132,7 +132,10 @@ func run(ctx context.Context, args []string, io stdio) int {
 		printParseError(io.err, err, args)
 		return 2
 	}
-	ensureTempDir(kctx.Selected())
+	if command, ok := kctx.Selected().Target.Addr().Interface().(environSetter); ok {
+		command.setEnviron(io.env)
+	}
+	ensureTempDir(kctx.Selected(), io.env)
 	err = kctx.Run()
 	if errors.As(err, new(usageError)) {
 		fmt.Fprintf(io.err, "covey: %v\nSee: covey help%s\n", err, commandOf(&kong.ParseError{Context: kctx}))
@@ -252,7 +255,11 @@ type dataFlags struct {
 	Data   string `help:"Data directory of the node (default: COVEY_NODE_DATA, then [node] data in the configuration file, then /var/lib/covey)." placeholder:"DIR"`
 	Config string `help:"Configuration file that specifies the data directory (default: /etc/covey/covey.toml, if it exists)." placeholder:"FILE"`
 	JSON   bool   `help:"Print JSON." name:"json"`
+
+	env environ
 }
+
+func (f *dataFlags) setEnviron(env environ) { f.env = env }
 
 // client returns an admin client for the node. The caller must close it.
 func (f dataFlags) client() (*admin.Client, error) {
@@ -268,7 +275,7 @@ func (f dataFlags) client() (*admin.Client, error) {
 }
 
 func (f dataFlags) source() configSource {
-	return configSource{file: f.Config, data: f.Data, getenv: os.LookupEnv, standard: standardPaths()}
+	return configSource{file: f.Config, data: f.Data, getenv: f.env.lookup, standard: standardPaths()}
 }
 
 // dir returns the absolute path of the data directory.

@@ -14,8 +14,9 @@ import (
 )
 
 func TestExitStatus(t *testing.T) {
+	t.Parallel()
 	empty := t.TempDir()
-	t.Setenv("COVEY_NODE_DATA", "") // none, not that of a node of this host
+	setenv(t, "COVEY_NODE_DATA", "") // none, not that of a node of this host
 	file := filepath.Join(empty, "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -62,6 +63,7 @@ func TestExitStatus(t *testing.T) {
 
 // Each command against a node in this process.
 func TestCommands(t *testing.T) {
+	t.Parallel()
 	dir := serve(t)
 	at := func(args ...string) []string { return append(args, "--data", dir) }
 	same := func(what string, want, got any, opts ...cmp.Option) {
@@ -155,20 +157,22 @@ func TestCommands(t *testing.T) {
 
 // A configuration file and the environment name the data folder too.
 func TestFolderFromElsewhere(t *testing.T) {
+	t.Parallel()
 	dir := serve(t)
 	file := configFile(t, "[node]\ndata = \""+dir+"\"\n")
 	if s := decoded[admin.Status](t, "", "status", "--config", file); s.Data != dir {
 		t.Errorf("--config: got %q", s.Data)
 	}
-	t.Setenv("COVEY_NODE_DATA", dir)
+	setenv(t, "COVEY_NODE_DATA", dir)
 	if s := decoded[admin.Status](t, "", "status"); s.Data != dir {
 		t.Errorf("COVEY_NODE_DATA: got %q", s.Data)
 	}
 }
 
 func TestCheckReportsDamage(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
-	t.Setenv("COVEY_NODE_HOSTNAME", "mail.example.org")
+	setenv(t, "COVEY_NODE_HOSTNAME", "mail.example.org")
 	for _, name := range []string{"shards", "log"} {
 		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
 			t.Fatal(err)
@@ -190,6 +194,7 @@ func TestCheckReportsDamage(t *testing.T) {
 const hash = "{SHA512-CRYPT}$6$saltsalt$qFmFH.bQmmtXzyBY0s9v7Oicd2z4XSIecDzlB5KiA2/jctKu9YterLp8wwnSq.qc.eoxqOmSuNp2xS0ktL3nh/"
 
 func TestImport(t *testing.T) {
+	t.Parallel()
 	dir := serve(t)
 	ok(t, "", "domain", "add", "example.org", "--data", dir)
 	var file strings.Builder
@@ -213,6 +218,7 @@ func TestImport(t *testing.T) {
 }
 
 func TestImportWithErrors(t *testing.T) {
+	t.Parallel()
 	dir := serve(t)
 	ok(t, "", "domain", "add", "example.org", "--data", dir)
 	in := []string{

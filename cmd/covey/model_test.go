@@ -75,12 +75,9 @@ func TestModelReplay(t *testing.T) {
 
 func modelRunner(t *testing.T) model.Runner {
 	pagesize.Set(t, *modelPages)
-	// Without these, backups, restores and imports would tune the heap that all nodes share here.
-	t.Setenv("GOMEMLIMIT", "off")
-	t.Setenv("GOGC", "500")
 	r := model.Runner{ShrinkTime: *modelShrink, Command: func(ctx context.Context, args ...string) (string, error) {
 		var out, errs strings.Builder
-		if code := run(ctx, args, stdio{strings.NewReader(""), &out, &errs}); code != 0 {
+		if code := run(ctx, args, stdio{strings.NewReader(""), &out, &errs, environOf(t)}); code != 0 {
 			return "", fmt.Errorf("status %d: %s%s", code, &out, &errs)
 		}
 		return out.String(), nil

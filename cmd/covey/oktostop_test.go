@@ -48,6 +48,7 @@ func serveStatus(t *testing.T, bodies ...[]byte) string {
 }
 
 func TestOKToStop(t *testing.T) {
+	t.Parallel()
 	healthy := releasedStatus(t, "healthy")
 	dead := releasedStatus(t, "dead")
 	for _, tt := range []struct {
@@ -97,6 +98,7 @@ func TestOKToStopSingleNode(t *testing.T) {
 
 // A removed pod keeps its DNS record until it is scaled away.
 func TestStatusOfAReadyNodeIsPreferred(t *testing.T) {
+	t.Parallel()
 	healthy := releasedStatus(t, "healthy")
 	s, err := decodeStatus(bytes.NewReader(healthy))
 	if err != nil {
@@ -122,6 +124,7 @@ func TestStatusOfAReadyNodeIsPreferred(t *testing.T) {
 }
 
 func TestStatusURL(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]string{
 		"mail1:9925":                    "http://mail1:9925/status.json",
 		"http://[::1]:9925/":            "http://[::1]:9925/status.json",

@@ -20,8 +20,9 @@ func says(t *testing.T, want string, args ...string) string {
 }
 
 func TestAliasesOfAnAccount(t *testing.T) {
+	t.Parallel()
 	dir := serve(t)
-	t.Setenv("COVEY_NODE_DATA", dir)
+	setenv(t, "COVEY_NODE_DATA", dir)
 	ok(t, "", "domain", "add", "example.org")
 	for _, name := range []string{"ann", "bea", "kai"} {
 		ok(t, "secret\n", "user", "add", name+"@example.org")
@@ -52,8 +53,9 @@ func TestAliasesOfAnAccount(t *testing.T) {
 }
 
 func TestWhatOperatorsAskFirst(t *testing.T) {
+	t.Parallel()
 	dir := serve(t)
-	t.Setenv("COVEY_NODE_DATA", dir)
+	setenv(t, "COVEY_NODE_DATA", dir)
 	if got := fails(t, "", "domain", "remove", "example.org"); strings.Contains(got, "add") {
 		t.Errorf("domain remove of what is not there: %q", got)
 	}
@@ -85,8 +87,9 @@ func TestWhatOperatorsAskFirst(t *testing.T) {
 }
 
 func TestWhatIsKnownOfAUser(t *testing.T) {
+	t.Parallel()
 	dir := serve(t)
-	t.Setenv("COVEY_NODE_DATA", dir)
+	setenv(t, "COVEY_NODE_DATA", dir)
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "secret\n", "user", "add", "ann@example.org")
 	ok(t, "", "user", "set", "ann@example.org", "--name", "Ann Övik", "--phone", "+358 1", "--address", "Street 1, Town", "--field", "room=7; left", "--field", "a=b=c")
@@ -110,6 +113,7 @@ func TestWhatIsKnownOfAUser(t *testing.T) {
 }
 
 func TestDryRun(t *testing.T) {
+	t.Parallel()
 	const list = "E-Mail;Passwort;Name\nann@example.org;full moon;Ann\nkai@example.org;" + hash + ";Kai\n"
 	want := "LINE  ADDRESS          PASSWORD           QUOTA    NAME\n2     ann@example.org  9 characters       default  Ann\n3     kai@example.org  hash SHA512-CRYPT  default  Kai\n"
 	if got := ok(t, list, "user", "import", "-", "--dry-run"); got != want {

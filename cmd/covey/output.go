@@ -17,11 +17,12 @@ import (
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
-// stdio holds a command's standard input, output and error.
+// stdio holds a command's standard input, output and error, and its environment.
 type stdio struct {
 	in  io.Reader
 	out io.Writer
 	err io.Writer
+	env environ
 }
 
 // table prints rows under a heading, in columns.

@@ -12,6 +12,7 @@ import (
 )
 
 func TestSize(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]size{"0": 0, "-1": -1, "512MiB": 512 << 20, "5G": 5 << 30} {
 		var got size
 		if err := got.UnmarshalText([]byte(text)); err != nil || got != want {
@@ -24,6 +25,7 @@ func TestSize(t *testing.T) {
 }
 
 func TestTable(t *testing.T) {
+	t.Parallel()
 	var out bytes.Buffer
 	s := stdio{out: &out}
 	if err := s.table("name size", [][]string{{"a", "1"}, {"a-long-name", "22"}}); err != nil {
@@ -36,6 +38,7 @@ func TestTable(t *testing.T) {
 }
 
 func TestReadPassword(t *testing.T) {
+	t.Parallel()
 	for in, want := range map[string]string{
 		"secret\n": "secret", "secret": "secret", "with blank \r\nsecond line": "with blank ", "ünï\n": "ünï", "\ufeffsecret\r\n": "secret",
 		"\ufeff" + strings.Repeat("x", 1024) + "\r\n": strings.Repeat("x", 1024),
@@ -54,6 +57,7 @@ func TestReadPassword(t *testing.T) {
 }
 
 func TestQueueRows(t *testing.T) {
+	t.Parallel()
 	since := time.Date(2026, 3, 1, 12, 0, 0, 0, time.Local)
 	to := func(names ...string) (list []admin.QueuedRecipient) {
 		for _, n := range names {

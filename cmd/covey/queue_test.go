@@ -98,8 +98,9 @@ func awaitTries(t *testing.T, messages int) []admin.Outgoing {
 
 // Each command about mail to other servers, on a node that has some.
 func TestQueueOfOtherServers(t *testing.T) {
+	t.Parallel()
 	dir, submission := servePutOff(t)
-	t.Setenv("COVEY_NODE_DATA", dir)
+	setenv(t, "COVEY_NODE_DATA", dir)
 	submit(t, submission, "ann@outside.example", "bea@outside.example")
 	submit(t, submission, "kai@outside.example")
 	submit(t, submission, "zoe@outside.example")
@@ -160,6 +161,7 @@ func TestQueueOfOtherServers(t *testing.T) {
 }
 
 func TestOutgoingRows(t *testing.T) {
+	t.Parallel()
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.Local)
 	next := now.Add(90 * time.Minute)
 	to := func(name, domain, state, reply string) admin.OutgoingRecipient {

@@ -26,6 +26,7 @@ const regenerate = "go test ./cmd/covey/ -run TestReference -rewrite"
 
 // The reference pages are generated from the command table and from the comments in node/config.go.
 func TestReferenceIsCurrent(t *testing.T) {
+	t.Parallel()
 	for name, page := range map[string]string{"commands.md": commandReference(t), "configuration.md": configReference(t)} {
 		path := "../../docs/reference/" + name
 		want := "<!-- Generated from the code. Do not edit; run: " + regenerate + " -->\n\n" + page

@@ -37,7 +37,7 @@ func (h sharedHost) serve(c serveCmd) (loaded node.Config, stop func()) {
 	out := newLines()
 	var running sync.WaitGroup
 	running.Go(func() {
-		err := c.runWith(ctx, stdio{nil, out, out}, func(cfg *node.Config) {
+		err := c.runWith(ctx, stdio{nil, out, out, environOf(h.t)}, func(cfg *node.Config) {
 			loaded = *cfg
 			cfg.Node.Drop = h.spool
 			cfg.Node.Hostname = "mail.example.org"
@@ -103,6 +103,7 @@ func (h sharedHost) countConnections(count *atomic.Int64) string {
 
 // It is not parallel, because covey serve tunes the garbage collector of the process.
 func TestRehearsalBesideALiveNode(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	h := sharedHost{t, filepath.Join(dir, "drop")}
 	live := filepath.Join(dir, "live")

@@ -8,6 +8,7 @@ import (
 )
 
 func TestRejoinKeepsOldDataInDoubt(t *testing.T) {
+	t.Parallel()
 	r := admin.RejoinReport{
 		OldData: "old", Replace: "1234", Problems: []string{"doubt"},
 		Uncertain: []admin.SavedMail{{Address: "a@example.org", Messages: 2, Dir: "old/files"}},
@@ -25,6 +26,7 @@ func TestRejoinKeepsOldDataInDoubt(t *testing.T) {
 }
 
 func TestRejoinAdvice(t *testing.T) {
+	t.Parallel()
 	for want, r := range map[string]admin.RejoinReport{
 		"covey node remove 1234":      {Absent: "1234", AbsentStandby: true},
 		"covey node replace 1234 NEW": {Absent: "1234"},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"strings"
@@ -52,7 +51,7 @@ func openRepository(ctx context.Context, io stdio, dest string, f repositoryFlag
 func (f repositoryFlags) locate(ctx context.Context, io stdio, dest string, nodeFlags dataFlags) (*destination, error) {
 	d := &destination{keyFile: f.KeyFile}
 	if dest != "" {
-		if err := d.parse(dest); err != nil {
+		if err := d.parse(dest, io.env); err != nil {
 			return nil, err
 		}
 	}
@@ -74,7 +73,7 @@ func (f repositoryFlags) locate(ctx context.Context, io stdio, dest string, node
 }
 
 // parse sets the destination from the command line, and S3 settings from the environment.
-func (d *destination) parse(dest string) (err error) {
+func (d *destination) parse(dest string, env environ) (err error) {
 	if !backups.IsS3(dest) {
 		if scheme, _, ok := strings.Cut(dest, ":"); ok && (strings.EqualFold(scheme, "s3") || strings.HasPrefix(dest, scheme+"://")) {
 			return usageError("a backup destination is a directory or s3://BUCKET/PREFIX")
@@ -82,7 +81,7 @@ func (d *destination) parse(dest string) (err error) {
 		d.target.Destination, err = filepath.Abs(dest)
 		return err
 	}
-	cfg, err := s3.FromEnvironment(os.Getenv)
+	cfg, err := s3.FromEnvironment(env.get)
 	d.target = admin.BackupTarget{Destination: strings.TrimRight(dest, "/"), Endpoint: cfg.Endpoint, Region: cfg.Region}
 	d.secrets = admin.BackupSecrets{AccessKey: cfg.AccessKey, SecretKey: cfg.SecretKey, SessionToken: cfg.SessionToken}
 	if !backups.IsS3(d.target.Destination) {

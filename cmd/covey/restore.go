@@ -84,12 +84,12 @@ func (c *restoreCmd) Run(ctx context.Context, io stdio) error {
 	if c.Account != "" || c.LostShards {
 		heap = restoreClientHeap
 	}
-	defer limitHeap(heap / 5 * 8)()
+	defer limitHeap(io.env, heap/5*8)()
 	var tuner sync.WaitGroup
 	defer tuner.Wait()
 	tuning, stop := context.WithCancel(ctx)
 	defer stop()
-	tuner.Go(func() { newGCTuner().run(tuning) })
+	tuner.Go(func() { newGCTuner().run(tuning, io.env) })
 	switch {
 	case c.Account != "":
 		return c.restoreAccount(ctx, io, src)

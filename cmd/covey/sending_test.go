@@ -10,7 +10,8 @@ import (
 )
 
 func TestSending(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serveWith(t, func(cfg *node.Config) { cfg.Limits.OutboundRecipients = 2000 }))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serveWith(t, func(cfg *node.Config) { cfg.Limits.OutboundRecipients = 2000 }))
 	const ann = "ann@example.org"
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "", "user", "add", ann, "--no-password")
@@ -54,8 +55,9 @@ func TestSending(t *testing.T) {
 }
 
 func TestSendingUsageAndHeldMail(t *testing.T) {
+	t.Parallel()
 	dir, submission := servePutOff(t)
-	t.Setenv("COVEY_NODE_DATA", dir)
+	setenv(t, "COVEY_NODE_DATA", dir)
 	const alice = "alice@example.org"
 	submit(t, submission, "a@outside.example", "b@outside.example")
 	wantText(t, ok(t, "", "sending", "show", alice), "used: 2 recipients in the last hour, 2 in the last day")

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"os"
 	"os/signal"
 	"os/user"
 	"path/filepath"
@@ -63,11 +62,12 @@ func runSendmail(ctx context.Context, args []string, io stdio) int {
 	}
 	return sendmail.Run(sendmail.Invocation{
 		Args:     args,
-		Dir:      cmp.Or(os.Getenv(drop.DirVariable), configuredDropDir(standardPaths().file), drop.DefaultDir),
+		Dir:      cmp.Or(io.env.get(drop.DirVariable), configuredDropDir(standardPaths().file), drop.DefaultDir),
 		UserName: name,
 		ListQueue: func() error {
 			list := queueListCmd{Limit: 1000}
-			return list.Run(ctx, stdio{io.in, printer{w: io.out}, printer{w: io.err}})
+			list.setEnviron(io.env)
+			return list.Run(ctx, stdio{io.in, printer{w: io.out}, printer{w: io.err}, io.env})
 		},
 		In: io.in, Out: io.out, Err: io.err,
 	})

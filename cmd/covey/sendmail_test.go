@@ -6,6 +6,7 @@ import (
 )
 
 func TestProgramNameSelectsSendmail(t *testing.T) {
+	t.Parallel()
 	for argv, want := range map[string]string{
 		"/usr/sbin/sendmail -t": "sendmail -t",
 		"send-mail -i root":     "sendmail -i root",
@@ -20,6 +21,7 @@ func TestProgramNameSelectsSendmail(t *testing.T) {
 }
 
 func TestSendmailIgnoresOtherConfigurationKeys(t *testing.T) {
+	t.Parallel()
 	file := configFile(t, "[node]\nmisspelled = 1\ndrop = \"/srv/drop\"\n")
 	if got := configuredDropDir(file); got != "/srv/drop" {
 		t.Errorf("got %q, want /srv/drop", got)

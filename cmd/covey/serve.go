@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"net"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -65,7 +64,7 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 }
 
 func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Config)) error {
-	src := configSource{file: c.Config, data: c.Data, offset: c.PortOffset, flags: c.flags(), getenv: os.LookupEnv, standard: standardPaths()}
+	src := configSource{file: c.Config, data: c.Data, offset: c.PortOffset, flags: c.flags(), getenv: io.env.lookup, standard: standardPaths()}
 	var explicit fileConfig
 	cfg, err := src.loadInto(&explicit)
 	if err != nil {
@@ -83,9 +82,9 @@ func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Conf
 	cfg.Version = programVersion()
 	cfg.Files, cfg.HostTimeZone = openFiles(), hostTimeZone
 	adjust(&cfg)
-	cfg.Getenv = os.Getenv
+	cfg.Getenv = io.env.get
 	cfg.Limits.Memory = cfg.Limits.MemoryLimit()
-	defer limitHeap(cfg.Limits.Memory)()
+	defer limitHeap(io.env, cfg.Limits.Memory)()
 	// Log to standard error, so that standard output has only the lines that scripts wait for.
 	log := logger(io.err, cfg.Node.Debug)
 	cfg.Logger = log
@@ -113,12 +112,12 @@ func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Conf
 	defer tuner.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	tuner.Go(func() { newGCTuner().run(ctx) })
+	tuner.Go(func() { newGCTuner().run(ctx, io.env) })
 	for _, l := range n.Listening() {
 		fmt.Fprintf(io.out, "listening %s %s\n", l.Service, l.Address)
 	}
 	fmt.Fprintln(io.out, "ready")
-	notify("READY=1")
+	notify(io.env, "READY=1")
 	if isNew {
 		fmt.Fprintln(io.err, newNodeNotice(cfg)+nextSteps(src, cfg))
 	} else if notJoined(ctx, cfg) {
@@ -126,9 +125,9 @@ func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Conf
 	}
 	c.recordStart(src, cfg, false)
 	if isNew && len(cfg.Cluster.Join) > 0 {
-		dataFlags{Data: cfg.Node.Data}.warnOfMissingJoin(ctx, io)
+		dataFlags{Data: cfg.Node.Data, env: io.env}.warnOfMissingJoin(ctx, io)
 	}
-	return keepRunning(ctx, n, cfg)
+	return keepRunning(ctx, n, cfg, io.env)
 }
 
 // testSegmentVariable sets the size of log segments in bytes, ignoring the minimum of [limits]
@@ -138,7 +137,7 @@ const testSegmentVariable = "COVEY_TEST_SEGMENT_SIZE"
 // startServing starts the node of covey serve.
 func startServing(ctx context.Context, cfg node.Config) (_ *node.Node, err error) {
 	var sys node.System
-	if text := os.Getenv(testSegmentVariable); text != "" {
+	if text := cfg.Getenv(testSegmentVariable); text != "" {
 		if sys.SegmentSize, err = strconv.ParseInt(text, 10, 64); err != nil {
 			return nil, fmt.Errorf("%s is %q: expected a number of bytes", testSegmentVariable, text)
 		}
@@ -149,11 +148,11 @@ func startServing(ctx context.Context, cfg node.Config) (_ *node.Node, err error
 
 // keepRunning waits until ctx is canceled or the node fails, and stops the node. It restarts the node
 // when a recovery requires that.
-func keepRunning(ctx context.Context, n *node.Node, cfg node.Config) error {
+func keepRunning(ctx context.Context, n *node.Node, cfg node.Config, env environ) error {
 	for {
 		select {
 		case <-ctx.Done():
-			notify("STOPPING=1")
+			notify(env, "STOPPING=1")
 		case <-n.Failed():
 		}
 		n.PinPorts(&cfg.Listen)
@@ -185,8 +184,8 @@ func openFiles() int {
 
 // notify reports the service state to systemd, if systemd started the process (sd_notify(3)).
 // Errors are ignored.
-func notify(state string) {
-	path := os.Getenv("NOTIFY_SOCKET")
+func notify(env environ, state string) {
+	path := env.get("NOTIFY_SOCKET")
 	if path == "" {
 		return
 	}

@@ -27,7 +27,7 @@ func inBackground(t *testing.T, args ...string) (out, errs *lines, end func() in
 	out, errs = newLines(), newLines()
 	var wg sync.WaitGroup
 	code := -1
-	wg.Go(func() { code = run(ctx, args, stdio{strings.NewReader(""), out, errs}) })
+	wg.Go(func() { code = run(ctx, args, stdio{strings.NewReader(""), out, errs, environOf(t)}) })
 	end = func() int {
 		cancel()
 		wg.Wait()
@@ -38,22 +38,23 @@ func inBackground(t *testing.T, args ...string) (out, errs *lines, end func() in
 }
 
 func TestServeSaysWhereAndWhen(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for _, s := range []string{"SMTP", "SUBMISSION", "SUBMISSIONS", "LMTP", "IMAP", "IMAPS", "POP3", "POP3S", "METRICS"} {
-		t.Setenv("COVEY_LISTEN_"+s, "127.0.0.1:0")
+		setenv(t, "COVEY_LISTEN_"+s, "127.0.0.1:0")
 	}
-	t.Setenv("COVEY_LISTEN_LMTP", "127.0.0.1:0,unix:"+dir+"/lmtp.sock")
-	t.Setenv("COVEY_LISTEN_PEER", "")
-	t.Setenv("COVEY_LISTEN_GOSSIP", "")
-	t.Setenv("COVEY_CLUSTER_SHARDS", "2")
-	t.Setenv("COVEY_NODE_HOSTNAME", "mail.example.org")
-	t.Setenv("COVEY_LIMITS_DISK_RESERVE", "1048576")
+	setenv(t, "COVEY_LISTEN_LMTP", "127.0.0.1:0,unix:"+dir+"/lmtp.sock")
+	setenv(t, "COVEY_LISTEN_PEER", "")
+	setenv(t, "COVEY_LISTEN_GOSSIP", "")
+	setenv(t, "COVEY_CLUSTER_SHARDS", "2")
+	setenv(t, "COVEY_NODE_HOSTNAME", "mail.example.org")
+	setenv(t, "COVEY_LIMITS_DISK_RESERVE", "1048576")
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(dir, "notify"), Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer socket.Close()
-	t.Setenv("NOTIFY_SOCKET", socket.LocalAddr().String())
+	setenv(t, "NOTIFY_SOCKET", socket.LocalAddr().String())
 
 	out, _, end := inBackground(t, "serve", "--data", dir)
 	out.await(t, "ready\n")
@@ -80,11 +81,12 @@ func TestServeSaysWhereAndWhen(t *testing.T) {
 
 // A node that waits for others may be told to stop, as any may.
 func TestServeStopsBeforeItServes(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for _, s := range []string{"PEER", "GOSSIP"} {
-		t.Setenv("COVEY_LISTEN_"+s, "127.0.0.1:0")
+		setenv(t, "COVEY_LISTEN_"+s, "127.0.0.1:0")
 	}
-	t.Setenv("COVEY_LIMITS_DISK_RESERVE", "1048576")
+	setenv(t, "COVEY_LIMITS_DISK_RESERVE", "1048576")
 	secret := filepath.Join(dir, "secret")
 	ok(t, "", "secret", "new", secret)
 	_, errs, end := inBackground(t, "serve", "--data", filepath.Join(dir, "data"), "--secret-file", secret, "--join", "127.0.0.1:1")
@@ -95,8 +97,9 @@ func TestServeStopsBeforeItServes(t *testing.T) {
 }
 
 func TestServeSaysWhyNot(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
-	t.Setenv("COVEY_LISTEN_SMTP", "no port")
+	setenv(t, "COVEY_LISTEN_SMTP", "no port")
 	r := covey(t, "", "serve", "--data", dir)
 	if r.code != 1 || !strings.Contains(r.err, "[listen] smtp") || strings.Contains(r.out, "ready") {
 		t.Errorf("got %+v", r)
@@ -105,18 +108,19 @@ func TestServeSaysWhyNot(t *testing.T) {
 
 // Only the variable for tests allows segments below the configurable minimum.
 func TestServeWithTestSegments(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for _, s := range []string{"SMTP", "SUBMISSION", "SUBMISSIONS", "LMTP", "IMAP", "IMAPS", "POP3", "POP3S", "METRICS", "PEER", "GOSSIP"} {
-		t.Setenv("COVEY_LISTEN_"+s, "")
+		setenv(t, "COVEY_LISTEN_"+s, "")
 	}
-	t.Setenv("COVEY_LISTEN_SMTP", "127.0.0.1:0")
-	t.Setenv("COVEY_CLUSTER_SHARDS", "1")
-	t.Setenv("COVEY_LIMITS_DISK_RESERVE", "1048576")
-	t.Setenv(testSegmentVariable, "small")
+	setenv(t, "COVEY_LISTEN_SMTP", "127.0.0.1:0")
+	setenv(t, "COVEY_CLUSTER_SHARDS", "1")
+	setenv(t, "COVEY_LIMITS_DISK_RESERVE", "1048576")
+	setenv(t, testSegmentVariable, "small")
 	if r := covey(t, "", "serve", "--data", dir); r.code != 1 || !strings.Contains(r.err, testSegmentVariable) {
 		t.Errorf("got %+v", r)
 	}
-	t.Setenv(testSegmentVariable, "16384")
+	setenv(t, testSegmentVariable, "16384")
 	out, errs, end := inBackground(t, "serve", "--data", dir)
 	out.await(t, "ready\n")
 	end()
@@ -130,7 +134,8 @@ func TestServeWithTestSegments(t *testing.T) {
 
 // A folder that is in use may not be the one that was meant: it is said who named it.
 func TestServeSaysWhoNamedTheFolder(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	file := configFile(t, "[node]\ndata = \"/elsewhere\"\n")
 	r := covey(t, "", "serve", "--config", file)
 	if r.code != 1 || !strings.Contains(r.err, "in use") || !strings.Contains(r.err, "COVEY_NODE_DATA") || !strings.Contains(r.err, file) {
@@ -141,6 +146,7 @@ func TestServeSaysWhoNamedTheFolder(t *testing.T) {
 // What the command line says of the cluster reaches the node, which refuses it
 // before it touches anything.
 func TestServeFlags(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ args, says string }{
 		{"--init", "[cluster] init requires join to list all nodes"},
 		{"--replicas 2", "[cluster] replicas is 2: expected 1, 3 or 5"},
@@ -254,6 +260,7 @@ func TestOpenFilesRaisesTheLimit(t *testing.T) {
 
 // The unit must fit the program and the sample configuration.
 func TestSystemdUnit(t *testing.T) {
+	t.Parallel()
 	b, err := os.ReadFile("../../deploy/systemd/covey.service")
 	if err != nil {
 		t.Fatal(err)

@@ -11,9 +11,10 @@ import (
 )
 
 func TestSessionsOfAUser(t *testing.T) {
+	t.Parallel()
 	socket := t.TempDir() + "/pop3.sock"
 	dir := serveWith(t, func(cfg *node.Config) { cfg.Listen.POP3 = []string{"unix:" + socket} })
-	t.Setenv("COVEY_NODE_DATA", dir)
+	setenv(t, "COVEY_NODE_DATA", dir)
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "secret\n", "user", "add", "ann@example.org")
 	if got := ok(t, "", "user", "sessions", "ann@example.org"); !strings.HasPrefix(got, "no recent logins or login attempts for ann@example.org") {

@@ -12,6 +12,7 @@ import (
 )
 
 func TestShardRows(t *testing.T) {
+	t.Parallel()
 	const a, b, c, d = "000000000000000a", "000000000000000b", "000000000000000c", "000000000000000d"
 	of := func(nodes ...string) (list []admin.Replica) {
 		for _, n := range nodes {
@@ -49,6 +50,7 @@ func TestShardRows(t *testing.T) {
 
 // When the disk became full is another moment than when the node started.
 func TestStateText(t *testing.T) {
+	t.Parallel()
 	started := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	full := started.Add(time.Hour)
 	for _, tt := range []struct {
@@ -68,6 +70,7 @@ func TestStateText(t *testing.T) {
 }
 
 func TestVerdict(t *testing.T) {
+	t.Parallel()
 	good := admin.Shard{Leader: "a", Wanted: []string{"a"}, Replicas: []admin.Replica{{Node: "a"}}}
 	for want, change := range map[string]func(*admin.Status){
 		"Healthy: 2 nodes up, all shards available":                  func(s *admin.Status) { s.Shards[1].Wanted = []string{"b"} }, // a move is routine
@@ -102,6 +105,7 @@ func TestVerdict(t *testing.T) {
 }
 
 func TestStatusStartsWithVerdict(t *testing.T) {
+	t.Parallel()
 	if got, want := ok(t, "", "status", "--data", serve(t)), "Healthy: 1 node up, all shards available\n"; !strings.HasPrefix(got, want) {
 		t.Errorf("got\n%s\nwant it to start with %q", got, want)
 	}

@@ -8,6 +8,7 @@ import (
 )
 
 func TestPrintDiskUsage(t *testing.T) {
+	t.Parallel()
 	peers := []admin.Peer{
 		{Node: "b"},
 		{Node: "a", Hostname: "mx1", Disk: &admin.DiskUsage{Mail: 9, Retained: 1, MailOnDisk: 4, Dead: 2, Databases: 3, HistoryDays: 7, Growth: 5, DaysUntilFull: new(40.5)}},

@@ -7,6 +7,7 @@ import (
 )
 
 func TestLevelTexts(t *testing.T) {
+	t.Parallel()
 	upgrading := []admin.Peer{{Node: "a", Hostname: "mx1", Level: 24, HoldsBack: true}, {Node: "b", Level: 25, HoldsBack: true}, {Node: "c", Level: 26}}
 	for name, tt := range map[string]struct {
 		status       admin.Status

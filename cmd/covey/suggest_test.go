@@ -7,6 +7,7 @@ import (
 
 // Whoever knows other programs is told what it is called here.
 func TestWhatWasMeant(t *testing.T) {
+	t.Parallel()
 	for line, want := range map[string]string{
 		"user delete a@b.example": "did you mean covey user remove?", "user del a@b.example": "did you mean covey user remove?",
 		"user create a@b.example": "covey user add?", "add user a@b.example": "covey user add?", "delete account a@b.example": "covey user remove?",
@@ -27,6 +28,7 @@ func TestWhatWasMeant(t *testing.T) {
 
 // Flags of the node may stand in front.
 func TestFlagsInFront(t *testing.T) {
+	t.Parallel()
 	dir := serve(t)
 	for _, line := range []string{"--data " + dir + " domain list", "--json --data=" + dir + " domain list", "--data " + dir + " --json domain list"} {
 		ok(t, "", strings.Fields(line)...)

@@ -10,11 +10,11 @@ import (
 // ensureTempDir makes the data directory the place for temporary files if the usual one is missing or
 // read-only, as in a container. The usual one is preferred, because mail must be exportable from a
 // data directory whose disk is full.
-func ensureTempDir(command *kong.Node) {
+func ensureTempDir(command *kong.Node, env environ) {
 	if writable(os.TempDir()) {
 		return
 	}
-	var flags interface{ dir() (string, error) } = dataFlags{}
+	var flags interface{ dir() (string, error) } = dataFlags{env: env}
 	if own, ok := command.Target.Addr().Interface().(interface{ dir() (string, error) }); ok {
 		flags = own
 	}

@@ -47,7 +47,7 @@ func atTerminal(t *testing.T, answers [][2]string, args ...string) result {
 	out, errs := newLines(), newLines()
 	var wg sync.WaitGroup
 	code := -1
-	wg.Go(func() { code = run(t.Context(), args, stdio{program, out, errs}) })
+	wg.Go(func() { code = run(t.Context(), args, stdio{program, out, errs, environOf(t)}) })
 	for _, a := range answers {
 		errs.await(t, a[0])
 		if _, err := io.WriteString(person, a[1]+"\n"); err != nil {
@@ -60,7 +60,8 @@ func atTerminal(t *testing.T, answers [][2]string, args ...string) result {
 
 // Whoever removes an account at a terminal is asked, a script is not.
 func TestUserRemoveAsks(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "example.org")
 	for _, name := range []string{"ann", "bea", "kai"} {
 		ok(t, "secret\n", "user", "add", name+"@example.org")
@@ -85,7 +86,8 @@ func TestUserRemoveAsks(t *testing.T) {
 }
 
 func TestPasswordAtATerminal(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "example.org")
 	if r := atTerminal(t, [][2]string{{"Password for ann@example.org: ", "moon"}, {"Repeat password: ", "sun"}}, "user", "add", "ann@example.org"); r.code != 1 || !strings.Contains(r.err, "do not match") {
 		t.Errorf("two passwords: %+v", r)
@@ -119,6 +121,7 @@ func TestPasswordAtATerminal(t *testing.T) {
 
 // Ctrl-C at a question ends the command, and leaves a terminal that shows what is typed.
 func TestInterruptAtAQuestion(t *testing.T) {
+	t.Parallel()
 	person, program := pseudoTerminal(t)
 	stop := errors.New("somebody pressed a key")
 	for name, ask := range map[string]func(context.Context, stdio) error{
@@ -131,7 +134,7 @@ func TestInterruptAtAQuestion(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancelCause(t.Context())
 		errs, done := newLines(), make(chan error, 1)
-		go func() { done <- ask(ctx, stdio{program, io.Discard, errs}) }()
+		go func() { done <- ask(ctx, stdio{program, io.Discard, errs, environOf(t)}) }()
 		errs.await(t, ": ")
 		for range time.Tick(time.Millisecond) { // until it reads
 			if is, err := unix.IoctlGetTermios(int(program.Fd()), unix.TCGETS); err != nil || name != "password" || is.Lflag&unix.ECHO == 0 {
@@ -153,7 +156,8 @@ func TestInterruptAtAQuestion(t *testing.T) {
 }
 
 func TestUserSecureAsks(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "secret\n", "user", "add", "ann@example.org")
 	for answer, code := range map[string]int{"": 1, "n": 1, "y": 0} {

@@ -9,6 +9,7 @@ import (
 )
 
 func TestMoment(t *testing.T) {
+	t.Parallel()
 	now := time.Date(2026, 1, 31, 15, 4, 5, 0, time.Local)
 	for text, want := range map[string]time.Time{
 		"2h": now.Add(-2 * time.Hour), "2d": now.Add(-48 * time.Hour), "90s": now.Add(-90 * time.Second), "2026-01-31": time.Date(2026, 1, 31, 0, 0, 0, 0, time.Local),
@@ -30,6 +31,7 @@ func TestMoment(t *testing.T) {
 }
 
 func TestTraceRows(t *testing.T) {
+	t.Parallel()
 	to := []admin.TracedRecipient{{Address: "a@x.example", Outcome: "250"}, {Address: "b@x.example", Outcome: "queued"}, {Address: "c"}, {Address: "d"}}
 	until := time.Date(2026, 3, 1, 12, 0, 0, 0, time.Local)
 	for _, tt := range []struct {
@@ -60,6 +62,7 @@ func TestTraceRows(t *testing.T) {
 }
 
 func TestTraceEndsWithTheFinalVerdict(t *testing.T) {
+	t.Parallel()
 	const spam, allowed = "spam (dmarc: example.net)", "not spam (exempt: dev.lists.example)"
 	a := admin.TraceAnswer{Entries: []admin.Traced{
 		{Event: "spam decision", Delivery: "d1", Outcome: "pass", Verdict: allowed},

@@ -19,6 +19,7 @@ func misused(t *testing.T, args ...string) string {
 }
 
 func TestUsageErrorsNeedNoNode(t *testing.T) {
+	t.Parallel()
 	for args, want := range map[string]string{
 		"user set ann@example.org":              "nothing to change",
 		"user set ann@example.org --field room": "KEY=VALUE",
@@ -30,6 +31,7 @@ func TestUsageErrorsNeedNoNode(t *testing.T) {
 }
 
 func TestImportWithoutRows(t *testing.T) {
+	t.Parallel()
 	for _, file := range []string{"", "\n\n", "# nobody\n", "address,password\n", "\ufeffaddress;password\r\n;\r\n"} {
 		r := covey(t, file, "user", "import", "-", "--dry-run")
 		if r.code != 0 || !strings.Contains(r.err, "contains no accounts") {
@@ -39,6 +41,7 @@ func TestImportWithoutRows(t *testing.T) {
 }
 
 func TestShortPasswordsAndAuditLog(t *testing.T) {
+	t.Parallel()
 	log := newLines()
 	dir := serveWith(t, func(cfg *node.Config) { cfg.Logger = slog.New(slog.NewTextHandler(log, nil)) })
 	ok(t, "", "domain", "add", "example.org", "--data", dir)

@@ -12,8 +12,9 @@ import (
 )
 
 func TestUserInvite(t *testing.T) {
+	t.Parallel()
 	const ann, list = "ann@example.org", "Display name,User principal name\nBob Ito,bob@example.org\n"
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "example.org")
 	links := filepath.Join(t.TempDir(), "links.csv")
 	if got := fails(t, list, "user", "import", "-", "--invite", links); !strings.Contains(got, "webmail_url") {

@@ -9,8 +9,9 @@ import (
 )
 
 func TestUserLeave(t *testing.T) {
+	t.Parallel()
 	const ann, bob = "ann@example.org", "bob@example.org"
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "", "user", "add", ann, "--no-password")
 	ok(t, "", "user", "add", bob, "--no-password")
@@ -32,8 +33,9 @@ func TestUserLeave(t *testing.T) {
 }
 
 func TestUserLeaveWarnings(t *testing.T) {
+	t.Parallel()
 	const ann, bob, sales, news = "ann@example.org", "bob@example.org", "sales@example.org", "news@example.org"
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "", "user", "add", ann, "--no-password")
 	ok(t, "", "user", "add", bob, "--no-password")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -10,12 +9,13 @@ import (
 )
 
 func TestRemovalFromAliasKeepsConcurrentMember(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "secret\n", "user", "add", "ann@example.org")
 	ok(t, "", "alias", "add", "info@example.org", "ann@example.org", "old@example.net")
 	c := userRemoveCmd{Address: "ann@example.org"}
-	c.Data = os.Getenv("COVEY_NODE_DATA")
+	c.Data = environOf(t).get("COVEY_NODE_DATA")
 	before, err := call(t.Context(), c.dataFlags, ops.AliasesTo, admin.Name{Name: c.Address})
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,8 @@ func TestRemovalFromAliasKeepsConcurrentMember(t *testing.T) {
 }
 
 func TestAccountLifecycle(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	has := func(got, want string) {
 		t.Helper()
 		if !strings.Contains(got, want) {

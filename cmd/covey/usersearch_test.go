@@ -11,7 +11,8 @@ import (
 )
 
 func TestUserSearchAndBulk(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serveWith(t, func(*node.Config) {}))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serveWith(t, func(*node.Config) {}))
 	ok(t, "", "domain", "add", "example.org")
 	file := "email,name\njg@example.org,José García\n"
 	var temps []string

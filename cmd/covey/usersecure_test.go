@@ -9,8 +9,9 @@ import (
 )
 
 func TestUserSecure(t *testing.T) {
+	t.Parallel()
 	const ann = "ann@example.org"
-	t.Setenv("COVEY_NODE_DATA", serve(t))
+	setenv(t, "COVEY_NODE_DATA", serve(t))
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "secret\n", "user", "add", ann)
 	ok(t, "", "user", "add", "bob@example.org", "--no-password")

@@ -10,7 +10,8 @@ import (
 )
 
 func TestUserShare(t *testing.T) {
-	t.Setenv("COVEY_NODE_DATA", serveWith(t, func(*node.Config) {}))
+	t.Parallel()
+	setenv(t, "COVEY_NODE_DATA", serveWith(t, func(*node.Config) {}))
 	ok(t, "", "domain", "add", "example.org")
 	ok(t, "", "user", "add", "support@example.org", "--no-password")
 	ok(t, "", "user", "add", "ann@example.org", "--no-password")

@@ -9,6 +9,7 @@ import (
 )
 
 func TestCheckFailsUnlessAllWereCompared(t *testing.T) {
+	t.Parallel()
 	alike := admin.Comparison{Replicas: []admin.ComparedReplica{{Hash: "1"}, {Hash: "1"}}}
 	if err := comparisonError([]admin.Comparison{alike}); err != nil {
 		t.Error(err)
@@ -21,6 +22,7 @@ func TestCheckFailsUnlessAllWereCompared(t *testing.T) {
 }
 
 func TestShardIsOKOnlyIfVerified(t *testing.T) {
+	t.Parallel()
 	for want, sh := range map[string]admin.Shard{
 		"ok":                                  {Leader: "a"},
 		"no leader: waiting for b, c":         {Waiting: []string{"b", "c"}},

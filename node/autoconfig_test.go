@@ -17,6 +17,7 @@ func TestClientSettingsNameTheOpenedHost(t *testing.T) {
 	cfg := onTheWeb(joining(t, a))
 	cfg.Node.Hostname = "second.example.org"
 	b := run(t, cfg)
+	awaitSettled(t, 1, a, b)
 	check := func(n *Node, opened, want string) {
 		t.Helper()
 		alice := browse(t, n, "https")

@@ -80,6 +80,7 @@ func twoNodes(t *testing.T, change func(*Config)) (a, b *Node, shard covey.Shard
 		}
 		return shard != 0
 	})
+	awaitSettled(t, 1, a, b)
 	return a, b, shard
 }
 

@@ -99,6 +99,7 @@ func newAdminRace(t *testing.T) *adminRace {
 		next.Node.Drop = ""
 		r.nodes = append(r.nodes, run(t, next))
 	}
+	awaitSettled(t, 3, r.nodes...)
 	return r
 }
 

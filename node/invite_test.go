@@ -199,6 +199,7 @@ func TestInvitationsAcrossNodes(t *testing.T) {
 	}
 	a := withUsers(t, configure(config(t.TempDir())))
 	b := run(t, configure(joining(t, a)))
+	awaitSettled(t, 1, a, b)
 	for _, address := range []string{aliceAddr, bobAddr} {
 		call(t, a, ops.RoleSet, admin.RoleRequest{Address: address, Role: admin.Operator})
 	}

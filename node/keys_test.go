@@ -127,6 +127,7 @@ func TestRecordsOfTwoNodes(t *testing.T) {
 	}
 	a := run(t, sending(config(t.TempDir()), "mail1.example.org", "127.0.0.2"))
 	b := run(t, sending(joining(t, a), "mail2.example.org", "127.0.0.3"))
+	awaitSettled(t, 1, a, b)
 	call(t, a, ops.DomainAdd, admin.Name{Name: "example.org"})
 	for _, n := range []*Node{a, b} {
 		waitFor(t, "it tells of both nodes and the key", func() bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -70,17 +71,16 @@ func TestRemoveBeforeDeathIsNoticed(t *testing.T) {
 
 	var shard covey.ShardID
 	waitFor(t, "the third node has a shard's only replica, and the directory has three voters", func() bool {
-		shards := call(t, a, ops.NodeStatus, admin.Empty{}).Shards
-		for _, sh := range shards[1:] {
-			if len(sh.Replicas) != 1 || !slices.Equal(sh.Wanted, []string{sh.Leader}) {
-				return false
-			}
+		status := call(t, a, ops.NodeStatus, admin.Empty{})
+		if settled.Check(status, settled.Want{Nodes: 3}) != nil {
+			return false
+		}
+		for _, sh := range status.Shards[1:] {
 			if sh.Leader == id.String() {
 				shard = sh.ID
 			}
 		}
-		voters := slices.DeleteFunc(shards[0].Replicas, func(r admin.Replica) bool { return r.Learner })
-		return shard != 0 && len(voters) == 3 && !has(a, shard)
+		return shard != 0 && len(status.Shards[0].Wanted) == 3 && !has(a, shard)
 	})
 	links.cutOff(victim)
 

@@ -325,6 +325,7 @@ func TestRevocationReachesTheShardsLeader(t *testing.T) {
 	cfg.Cluster.Shards, cfg.Cluster.Replicas = 1, 1
 	leader := withUsers(t, cfg)
 	other := run(t, joining(t, leader))
+	awaitSettled(t, 1, leader, other)
 	waitFor(t, "the other node has the accounts", func() bool {
 		_, err := try(t, other, ops.UserShow, admin.Name{Name: aliceAddr})
 		return err == nil

@@ -21,6 +21,7 @@ func TestTraceAsksEveryNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Stop() })
+	awaitSettled(t, 1, a, b)
 	addUsers(t, a)
 	began := time.Now()
 	for _, n := range []*Node{a, b} {

@@ -478,6 +478,7 @@ func TestWebOutlivesItsNode(t *testing.T) {
 		t.Cleanup(func() { _ = n.Stop() }) // one of them was killed
 		nodes = append(nodes, n)
 	}
+	awaitSettled(t, 3, nodes...)
 	addUsers(t, nodes[0])
 	alice, err := nodes[0].engine.directory.Lookup(t.Context(), covey.Address{Local: "alice", Domain: "example.org"})
 	if err != nil {

@@ -17,7 +17,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/thirdparty"
+	"github.com/covey-mail/covey/node/admin"
 )
 
 // startCovey returns a function that starts a Covey node with its own SMTP listener and the given
@@ -118,32 +120,21 @@ func (c *cluster) covey(ctx context.Context, in string, args ...string) ([]byte,
 // unbalancedReason parses the output of covey status and describes why the cluster is not yet balanced, or
 // returns "" if it is.
 func unbalancedReason(status []byte, nodes int) (string, error) {
-	var s struct {
-		Shards []struct {
-			ID       int        `json:"id"`
-			Leader   string     `json:"leader"`
-			Wanted   []string   `json:"wanted"`
-			Replicas []struct{} `json:"replicas"`
-		} `json:"shards"`
-	}
+	var s admin.Status
 	if err := json.Unmarshal(status, &s); err != nil {
 		return "", fmt.Errorf("status: %w", err)
 	}
+	if err := settled.Check(s, settled.Want{Nodes: nodes}); err != nil {
+		return err.Error(), nil
+	}
 	leads := make(map[string]int)
 	for _, shard := range s.Shards {
-		// Skip the replica count for the directory (shard 0), which also has non-voting replicas.
-		if shard.Leader == "" || shard.ID > 0 && len(shard.Replicas) != len(shard.Wanted) {
-			return fmt.Sprintf("shard %d has leader %q and %d of %d replicas", shard.ID, shard.Leader, len(shard.Replicas), len(shard.Wanted)), nil
-		}
 		leads[shard.Leader]++
 	}
 	for _, n := range leads {
 		if n > (len(s.Shards)+nodes-1)/nodes {
 			return fmt.Sprintf("a node leads %d of %d shards", n, len(s.Shards)), nil
 		}
-	}
-	if len(s.Shards) < 2 { // the count includes the directory
-		return "no shards", nil
 	}
 	return "", nil
 }

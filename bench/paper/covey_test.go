@@ -6,12 +6,19 @@ import (
 )
 
 func TestUnsettled(t *testing.T) {
-	for status, want := range map[string]string{
-		`{"shards":[{"id":0,"leader":"a"},{"id":1,"leader":"a","wanted":["a"],"replicas":[{}]},{"id":2,"leader":"b","wanted":["b"],"replicas":[{}]}]}`:    "",
-		`{"shards":[{"id":0,"leader":"a"},{"id":1,"leader":"a","wanted":["a"],"replicas":[{}]},{"id":2,"leader":"a","wanted":["a"],"replicas":[{}]}]}`:    "a node leads 3 of 3 shards",
-		`{"shards":[{"id":0,"leader":"a"},{"id":1,"leader":"a","wanted":["a"],"replicas":[{}]},{"id":2,"leader":"b","wanted":["b"],"replicas":[{},{}]}]}`: `shard 2 has leader "b" and 2 of 1 replicas`,
-		`{"shards":[{"id":0,"leader":"a"}]}`: "no shards",
+	const (
+		nodes  = `[{"node":"a","state":"alive"},{"node":"b","state":"alive"}]`
+		onA    = `{"leader":"a","wanted":["a"],"replicas":[{"node":"a"}]}`
+		onB    = `{"leader":"b","wanted":["b"],"replicas":[{"node":"b"}]}`
+		moving = `{"id":2,"leader":"b","wanted":["b"],"replicas":[{"node":"a"},{"node":"b"}]}`
+	)
+	for shards, want := range map[string]string{
+		onA + "," + onA + "," + onB:    "",
+		onA + "," + onA + "," + onA:    "a node leads 3 of 3 shards",
+		onA + "," + onA + "," + moving: "shard 2: its voters are [a b], want [b]",
+		onA:                            "no shards",
 	} {
+		status := `{"nodes":` + nodes + `,"shards":[` + shards + `]}`
 		if got, err := unbalancedReason([]byte(status), 2); err != nil || got != want {
 			t.Errorf("%s: %q, %v, want %q", status, got, err, want)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/covey-mail/covey/bench"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
@@ -124,27 +125,14 @@ func (c *benchCluster) awaitBalance(ctx context.Context) error {
 	return nil
 }
 
-// checkBalance returns an error unless every shard has its voters, all replicas are up to date, and
-// each node leads its share of the shards, which include the directory.
+// checkBalance returns an error unless the cluster has settled and each node leads its share of the
+// shards, which include the directory.
 func checkBalance(s *admin.Status, nodes int) error {
-	const maxLag = 100 // log entries
+	if err := settled.Check(*s, settled.Want{Nodes: nodes, Voters: benchReplicas}); err != nil {
+		return err
+	}
 	leads := make(map[string]int)
 	for _, shard := range s.Shards {
-		voters := 0
-		for _, r := range shard.Replicas {
-			if r.Silent || r.Copying || r.Lag > maxLag {
-				return fmt.Errorf("the replica of shard %d on node %s is behind", shard.ID, r.Node)
-			}
-			if !r.Learner {
-				voters++
-			}
-		}
-		if shard.Leader == "" || voters < benchReplicas {
-			return fmt.Errorf("shard %d has %d voters and the leader %q", shard.ID, voters, shard.Leader)
-		}
-		if shard.ID > 0 && len(shard.Replicas) > benchReplicas { // the directory is on every node
-			return fmt.Errorf("shard %d is moving", shard.ID)
-		}
 		leads[shard.Leader]++
 	}
 	if len(leads) < nodes {

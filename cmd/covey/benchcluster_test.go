@@ -22,17 +22,17 @@ func TestCheckBalance(t *testing.T) {
 		third    string // the state of each shard's third replica
 		balanced bool
 	}{
-		{"aaaaabbbbbbcccccc", `{}`, true},
-		{"aaaaaaabbbbbccccc", `{}`, false},
-		{"aaaaaaaaabbbbbbbb", `{}`, false},
-		{"abc", `{"learner": true}`, false},
-		{"abc", `{"silent": true}`, false},
+		{"aaaaabbbbbbcccccc", `{"node": "c"}`, true},
+		{"aaaaaaabbbbbccccc", `{"node": "c"}`, false},
+		{"aaaaaaaaabbbbbbbb", `{"node": "c"}`, false},
+		{"abc", `{"node": "c", "learner": true}`, false},
+		{"abc", `{"node": "c", "silent": true}`, false},
 	} {
 		var shards []string
 		for id, leader := range tt.leaders {
-			shards = append(shards, fmt.Sprintf(`{"id": %d, "leader": "%c", "replicas": [{}, {}, %s]}`, id, leader, tt.third))
+			shards = append(shards, fmt.Sprintf(`{"id": %d, "leader": "%c", "wanted": ["a", "b", "c"], "replicas": [{"node": "a"}, {"node": "b"}, %s]}`, id, leader, tt.third))
 		}
-		var status admin.Status
+		status := admin.Status{Peers: []admin.Peer{{Node: "a", State: "alive"}, {Node: "b", State: "alive"}, {Node: "c", State: "alive"}}}
 		if err := json.Unmarshal([]byte("["+strings.Join(shards, ",")+"]"), &status.Shards); err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node"
@@ -135,6 +137,10 @@ func TestJoiningLeadsToAClientHostname(t *testing.T) {
 	wantFindings(t, r.out+r.err, "covey cluster set --client-hostname NAME")
 
 	serveWith(t, func(cfg *node.Config) { member(cfg); cfg.Cluster.Join, cfg.Cluster.SecretFile = join, secret })
+	servertest.WaitFor(t, "the pair settles", func() bool {
+		status, err := call(t.Context(), dataFlags{Data: data}, ops.NodeStatus, admin.Empty{})
+		return err == nil && settled.Check(status, settled.Want{Nodes: 2}) == nil
+	})
 	setenv(t, "COVEY_OUTBOUND_RESOLVER", dns.Addr())
 	wantFindings(t, diagnose(t, "--data", data), "warning dns the cluster has no client host name", "--client-hostname NAME")
 	servertest.WaitFor(t, "the name is set", func() bool {

@@ -28,6 +28,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
@@ -528,19 +529,8 @@ func (c *Cluster) rebalancingPaused() bool {
 }
 
 func unsettled(s admin.Status, up int) string {
-	alive := make(map[string]bool)
-	for _, p := range s.Peers {
-		if p.State == "alive" {
-			alive[p.Node] = true
-		}
-	}
-	if len(alive) != up {
-		return fmt.Sprintf("%d of %d nodes are alive", len(alive), up)
-	}
-	for _, sh := range s.Shards {
-		if reason := unsettledShard(sh, alive); reason != "" {
-			return fmt.Sprintf("shard %d: %s", sh.ID, reason)
-		}
+	if err := settled.Check(s, settled.Want{Nodes: up}); err != nil {
+		return err.Error()
 	}
 	return ""
 }
@@ -556,33 +546,6 @@ func uneven(s admin.Status) string {
 	// Allow a difference of one shard, plus one for the directory, which is balanced separately.
 	if highest-fewest > 2 {
 		return fmt.Sprintf("one node leads %d shards, another %d of %d", highest, fewest, len(s.Shards))
-	}
-	return ""
-}
-
-func unsettledShard(sh admin.Shard, alive map[string]bool) string {
-	switch {
-	case !alive[sh.Leader]:
-		return fmt.Sprintf("leader is %q", sh.Leader)
-	case sh.Stopped != "":
-		return sh.Stopped
-	case sh.Changing:
-		return "its voters are changing"
-	}
-	voters := 0
-	for _, r := range sh.Replicas {
-		if !r.Learner {
-			voters++
-		}
-		if alive[r.Node] && (r.Silent || r.Copying || r.Lag > 100) {
-			return fmt.Sprintf("replica %+v", r)
-		}
-		if !r.Learner && !slices.Contains(sh.Wanted, r.Node) {
-			return fmt.Sprintf("voter %s is not among the wanted nodes %v", r.Node, sh.Wanted)
-		}
-	}
-	if voters != len(sh.Wanted) {
-		return fmt.Sprintf("%d voters, want %v", voters, sh.Wanted)
 	}
 	return ""
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -254,35 +255,25 @@ func (c *cluster) allReady() error {
 	return nil
 }
 
-// replicated returns an error if a shard has stopped, has no leader or lacks a replica, or if the
-// standby of a pair is not in sync.
+// replicated returns an error unless the cluster has settled with all of its voters, and the standby
+// of a pair is in sync. It does not count the nodes, because a distant standby is not among c.hosts.
 func (c *cluster) replicated() error {
 	s, err := c.status()
 	if err != nil {
 		return err
 	}
+	if c.nodes != pairNodes {
+		return settled.Check(s, settled.Want{Voters: min(len(c.hosts), 3), Growing: len(c.hosts) > c.nodes})
+	}
+	if err := settled.Check(s, settled.Want{Voters: 1}); err != nil {
+		return err
+	}
 	for _, g := range s.Shards {
-		voters := 0
-		for _, r := range g.Replicas {
-			if !r.Learner && !r.Silent {
-				voters++
-			}
-		}
-		switch {
-		case g.Stopped != "":
-			return fmt.Errorf("shard %d stopped: %s", g.ID, g.Stopped)
-		case g.Leader == "":
-			return fmt.Errorf("shard %d has no leader", g.ID)
-		case c.nodes == pairNodes && voters != 1:
-			return fmt.Errorf("shard %d of a pair has %d responsive voters", g.ID, voters)
-		case c.nodes != pairNodes && voters < min(len(c.hosts), 3):
-			return fmt.Errorf("shard %d has only %d responsive voters", g.ID, voters)
+		if len(g.Wanted) != 1 {
+			return fmt.Errorf("shard %d of a pair has the voters %v", g.ID, g.Wanted)
 		}
 	}
-	if c.nodes == pairNodes {
-		return c.inSync()
-	}
-	return nil
+	return c.inSync()
 }
 
 // status returns the cluster status from the first host that responds.

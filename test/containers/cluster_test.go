@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -150,18 +151,7 @@ func (c *cluster) awaitSettled() {
 	}
 	waitFor(c.t, "every shard has three replicas", func() bool {
 		s := c.status("node1")
-		for _, shard := range s.Shards {
-			voters := 0
-			for _, r := range shard.Replicas {
-				if !r.Learner && !r.Silent {
-					voters++
-				}
-			}
-			if voters != 3 || shard.Leader == "" {
-				return false
-			}
-		}
-		return len(s.Peers) == 3 && len(s.Shards) > 1
+		return len(s.Peers) == 3 && settled.Check(s, settled.Want{Nodes: 3, Voters: 3}) == nil
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/bench"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/thirdparty"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -232,9 +233,6 @@ func (c *cluster) problem(ctx context.Context) string {
 	return ""
 }
 
-// maxLag is how many log entries a follower may be behind in a healthy cluster.
-const maxLag = 100
-
 // standbys counts the nodes that have a learner of every shard.
 func standbys(s *admin.Status) (n int) {
 	for _, p := range s.Peers {
@@ -250,10 +248,10 @@ func unhealthy(s *admin.Status, nodes, replicas int) string {
 	if len(s.Peers) != nodes {
 		return fmt.Sprintf("%d of %d nodes", len(s.Peers), nodes)
 	}
+	if err := settled.Check(*s, settled.Want{Nodes: nodes}); err != nil {
+		return err.Error()
+	}
 	for _, p := range s.Peers {
-		if p.State != "alive" {
-			return fmt.Sprintf("node %s is %s", p.Node, p.State)
-		}
 		if p.Standby != nil && !p.Standby.Current() {
 			return fmt.Sprintf("standby %s is not in sync", p.Node)
 		}
@@ -265,15 +263,12 @@ func unhealthy(s *admin.Status, nodes, replicas int) string {
 		}
 		voters := 0
 		for _, r := range sh.Replicas {
-			if r.Silent || r.Copying || r.Lag > maxLag {
-				return fmt.Sprintf("shard %d: replica on %s: %+v", sh.ID, r.Node, r)
-			}
 			if !r.Learner || sh.ID == 0 {
 				voters++
 			}
 		}
-		if sh.Leader == "" || sh.Stopped != "" || voters != want || len(sh.Replicas) != want+learners {
-			return fmt.Sprintf("shard %d: leader %q, %d of %d replicas %s", sh.ID, sh.Leader, voters, want, sh.Stopped)
+		if voters != want || len(sh.Replicas) != want+learners {
+			return fmt.Sprintf("shard %d: %d of %d replicas", sh.ID, voters, want)
 		}
 	}
 	return ""

@@ -6,20 +6,21 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/bench"
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/node/admin"
 )
 
 // three is a cluster of three nodes and two shards that lacks nothing.
 func three() *admin.Status {
-	replicas := []admin.Replica{{Node: "a"}, {Node: "b"}, {Node: "c", Lag: maxLag}}
+	replicas := []admin.Replica{{Node: "a"}, {Node: "b"}, {Node: "c", Lag: settled.MaxLag}}
 	s := &admin.Status{}
 	for _, id := range []string{"a", "b", "c"} {
 		s.Peers = append(s.Peers, admin.Peer{Node: id, State: "alive"})
 	}
 	s.Shards = []admin.Shard{
-		{ID: 0, Leader: "b", Replicas: slices.Clone(replicas)},
-		{ID: 1, Leader: "a", Replicas: slices.Clone(replicas)},
-		{ID: 2, Leader: "b", Replicas: slices.Clone(replicas)},
+		{ID: 0, Leader: "b", Wanted: []string{"a", "b"}, Replicas: slices.Clone(replicas)},
+		{ID: 1, Leader: "a", Wanted: []string{"a", "b", "c"}, Replicas: slices.Clone(replicas)},
+		{ID: 2, Leader: "b", Wanted: []string{"a", "b", "c"}, Replicas: slices.Clone(replicas)},
 	}
 	s.Shards[0].Replicas[2].Learner = true
 	return s
@@ -37,7 +38,7 @@ func TestWholeCluster(t *testing.T) {
 		"too few replicas": func(s *admin.Status) { s.Shards[1].Replicas = s.Shards[1].Replicas[:2] },
 		"learner":          func(s *admin.Status) { s.Shards[1].Replicas[0].Learner = true },
 		"no directory":     func(s *admin.Status) { s.Shards[0].Replicas = s.Shards[0].Replicas[:2] },
-		"lag":              func(s *admin.Status) { s.Shards[2].Replicas[2].Lag = maxLag + 1 },
+		"lag":              func(s *admin.Status) { s.Shards[2].Replicas[2].Lag = settled.MaxLag + 1 },
 		"silent":           func(s *admin.Status) { s.Shards[2].Replicas[2].Silent = true },
 		"copying":          func(s *admin.Status) { s.Shards[2].Replicas[2].Copying = true },
 	} {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -72,24 +72,11 @@ func checkHealth(status admin.Status, pods int) error {
 		return fmt.Errorf("there are %d members", len(status.Peers))
 	}
 	for _, peer := range status.Peers {
-		if peer.State != "alive" {
-			return fmt.Errorf("%s is %s", peer.Hostname, peer.State)
-		}
 		if peer.Replicas < 2 {
 			return fmt.Errorf("%s has no mailbox replica", peer.Hostname)
 		}
 	}
-	for _, shard := range status.Shards {
-		if shard.Leader == "" || len(shard.Replicas) < 3 || len(shard.Replicas) != len(shard.Wanted) {
-			return fmt.Errorf("shard %v has the leader %q and %d replicas", shard.ID, shard.Leader, len(shard.Replicas))
-		}
-		for _, r := range shard.Replicas {
-			if r.Learner || r.Silent || !slices.Contains(shard.Wanted, r.Node) {
-				return fmt.Errorf("shard %v has the replica %+v", shard.ID, r)
-			}
-		}
-	}
-	return nil
+	return settled.Check(status, settled.Want{Nodes: pods, Voters: 3})
 }
 
 // waitDNS waits until every pod's name resolves to its current address.

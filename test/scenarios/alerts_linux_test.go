@@ -76,6 +76,7 @@ func healthyCluster(t *testing.T, size int, env ...string) []*process.Node {
 		}
 		return ""
 	})
+	awaitSettled(t, 1, nodes...)
 	r := record(t, nodes...)
 	r.before = nil // do not stretch the last moments of the start
 	r.expect(time.Hour)

@@ -38,14 +38,7 @@ func threeNodes(t *testing.T, dir string) []*process.Node {
 			first = coveyJSON[admin.Status](t, nodes[0], "status").Peers[0].Address
 		}
 	}
-	waitFor(t, "three replicas of every shard", func() string {
-		for _, sh := range coveyJSON[admin.Status](t, nodes[0], "status").Shards {
-			if len(sh.Replicas) != 3 || slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Learner || r.Copying }) {
-				return fmt.Sprintf("%+v", sh)
-			}
-		}
-		return ""
-	})
+	awaitSettled(t, 3, nodes...)
 	return nodes
 }
 

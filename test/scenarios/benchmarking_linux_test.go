@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -81,16 +82,8 @@ func TestBenchmarkRecipe(t *testing.T) {
 		if err != nil {
 			return err.Error()
 		}
-		for _, shard := range status.Shards {
-			voters := 0
-			for _, r := range shard.Replicas {
-				if !r.Learner {
-					voters++
-				}
-			}
-			if voters < 3 {
-				return fmt.Sprintf("%+v", shard)
-			}
+		if err := settled.Check(status, settled.Want{Nodes: 3, Voters: 3}); err != nil {
+			return err.Error()
 		}
 		return ""
 	})

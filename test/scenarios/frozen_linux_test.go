@@ -126,12 +126,11 @@ func startBalancedNodes(t *testing.T, count int) (nodes []*process.Node) {
 		nodes = append(nodes, process.Start(t, covey, filepath.Join(t.TempDir(), "data"), env...))
 	}
 	waitForOutput(t, nodes[0], fmt.Sprintf("Healthy: %d nodes up", count), "status")
-	waitFor(t, "the replicas", func() string {
-		if out, err := nodes[0].Covey(t.Context(), "", "status"); err != nil || strings.Contains(out, "moving") {
-			return fmt.Sprint(err, out)
-		}
-		return ""
-	})
+	voters := count
+	if count == 2 { // the second node is a standby
+		voters = 1
+	}
+	awaitSettled(t, voters, nodes...)
 	return nodes
 }
 

@@ -47,12 +47,7 @@ func sieveCluster(t *testing.T) []*process.Node {
 			}
 		}
 	}
-	waitFor(t, "a healthy cluster", func() string {
-		if out, err := nodes[0].Covey(t.Context(), "", "status"); err != nil || !strings.HasPrefix(out, "Healthy: 3") || strings.Contains(out, "learner") {
-			return fmt.Sprint(out, err)
-		}
-		return ""
-	})
+	awaitSettled(t, 3, nodes...)
 	return nodes
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"
@@ -136,11 +137,12 @@ func (o *office) addPeople() {
 // awaitBalance waits until no leader is about to change, because that ends sessions.
 func (o *office) awaitBalance() {
 	waitFor(o.t, "balanced leaders", func() string {
+		status := nodeStatus(o.t, o.nodes[0])
+		if err := settled.Check(status, settled.Want{Nodes: len(o.nodes), Voters: len(o.nodes)}); err != nil {
+			return err.Error()
+		}
 		leads := make(map[string]int)
-		for _, sh := range nodeStatus(o.t, o.nodes[0]).Shards[1:] {
-			if !placed(sh) || len(sh.Wanted) != len(o.nodes) {
-				return fmt.Sprintf("%+v", sh)
-			}
+		for _, sh := range status.Shards[1:] {
 			leads[sh.Leader]++
 		}
 		counts := slices.Sorted(maps.Values(leads))

@@ -49,10 +49,7 @@ func TestRecoverCommands(t *testing.T) {
 			return err == nil && cond(out)
 		})
 	}
-	awaitStatus("every shard has three voters", func(s string) bool {
-		_, shards, _ := strings.Cut(s, "REPLICAS\n")
-		return strings.HasPrefix(s, "Healthy: 3") && !strings.Contains(shards, "learner") && len(strings.Fields(shards)) == 3*13
-	})
+	awaitSettled(t, 3, survivor, others[0], others[1])
 	command(t, letter, "curl", "-sS", "--url", "smtp://"+survivor.Addr("smtp")+"/client.example.net",
 		"--mail-from", "bob@example.org", "--mail-rcpt", "alice@example.org", "--upload-file", "-")
 	uidls := func() string {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
@@ -109,11 +109,13 @@ func (s *site) spread(t *testing.T) {
 		index[nodeStatus(t, n).Node] = i
 	}
 	waitFor(t, "every node to lead shards", func() string {
+		status := nodeStatus(t, s.nodes[0])
+		// The leaders can also be even halfway through the moves.
+		if err := settled.Check(status, settled.Want{Nodes: len(s.nodes)}); err != nil {
+			return err.Error()
+		}
 		leads := make(map[int]int)
-		for _, sh := range nodeStatus(t, s.nodes[0]).Shards {
-			if !placed(sh) { // the leaders can also be even halfway through the moves
-				return fmt.Sprintf("%+v", sh)
-			}
+		for _, sh := range status.Shards {
 			if at, known := index[sh.Leader]; known && sh.ID > 0 {
 				leads[at]++
 			}
@@ -144,16 +146,6 @@ func (s *site) spread(t *testing.T) {
 		}
 	}
 	t.Fatalf("%v are not users of all nodes", s.users)
-}
-
-// placed reports whether a shard's replicas are all voters, on the nodes that should have them.
-func placed(sh admin.Shard) bool {
-	for _, r := range sh.Replicas {
-		if r.Learner || !slices.Contains(sh.Wanted, r.Node) {
-			return false
-		}
-	}
-	return len(sh.Replicas) == len(sh.Wanted)
 }
 
 func nodeStatus(t *testing.T, n *process.Node) admin.Status {

@@ -16,6 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
@@ -56,11 +57,12 @@ func newCluster(t *testing.T, more ...string) *cluster {
 		s.nodes, s.ids = append(s.nodes, n), append(s.ids, s.status(n).Node)
 	}
 	s.wait("three replicas of each shard, and a leader on each node", func() bool {
+		status := s.status(s.nodes[0])
+		if settled.Check(status, settled.Want{Nodes: 3, Voters: 3}) != nil {
+			return false
+		}
 		leads := make(map[string]bool)
-		for _, sh := range s.status(s.nodes[0]).Shards {
-			if len(sh.Replicas) < 3 {
-				return false
-			}
+		for _, sh := range status.Shards {
 			leads[sh.Leader] = leads[sh.Leader] || sh.ID > 0
 		}
 		return leads[s.ids[0]] && leads[s.ids[1]] && leads[s.ids[2]]

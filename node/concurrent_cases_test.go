@@ -123,6 +123,11 @@ func (r *adminRace) changeMail() {
 		waitFor(t, "the filter has learned the message in Junk", func() bool { return taught(first) })
 		race(r, ops.SpamReset, admin.SpamResetRequest{Name: name}, taught.not())
 		raceUndo(r, ops.SpamTrain, admin.Name{Name: name})
+	}
+	r.round()
+
+	// A hold puts a notice in the inbox, which the round above would count as an undeleted message.
+	for _, name := range sixNames(racedSenders) {
 		race(r, ops.SendingHold, admin.HoldAccountRequest{Address: name}, r.held(name))
 	}
 	r.round()

@@ -108,13 +108,25 @@ func (s *shard) Filtered(id covey.AccountID) bool { return s.FilterStamp(id) != 
 
 func (s *shard) FilterStamp(id covey.AccountID) uint64 { return s.filtered.Load().stamp(id) }
 
+// Owed skips the accounts that a move has frozen. Their records do not count toward the limit, or they
+// would hide those of later accounts.
 func (s *shard) Owed(account covey.AccountID, key string, limit int) ([]Owed, error) {
+	isFrozen := func(o Owed) bool { return s.m.checkChangeable(o.Account) != nil }
+	query := func() (found []Owed) {
+		after := recordID{account, ReplyRecord, key}
+		for {
+			page := s.m.t.owed(after, s.now(), limit-len(found))
+			i := slices.IndexFunc(page, isFrozen)
+			if i < 0 {
+				return append(found, page...)
+			}
+			found = append(found, page[:i]...)
+			after = recordID{page[i].Account + 1, ReplyRecord, ""}
+		}
+	}
 	var list []Owed
 	err := s.read(func() error {
-		list = poll(s, &s.empty.replies, account == 0 && key == "" && limit > 0, func() []Owed {
-			return s.m.t.owed(recordID{account, ReplyRecord, key}, s.now(), limit)
-		})
-		list = slices.DeleteFunc(list, func(o Owed) bool { return s.m.checkChangeable(o.Account) != nil })
+		list = poll(s, &s.empty.replies, account == 0 && key == "" && limit > 0, query)
 		return nil
 	})
 	return list, err

@@ -30,6 +30,7 @@ type Recorder struct {
 	streak      int
 	first, last time.Time // of the streak's failures
 	lastErr     error
+	succeeded   bool // a pass has ended without an alarming error since the last failure
 }
 
 // Stats describes the finished passes of a job.
@@ -113,7 +114,8 @@ func (r *Recorder) record(start, end time.Time) {
 	if err != nil {
 		r.stats.Failures++
 	}
-	if alarming(err) {
+	r.succeeded = !alarming(err)
+	if !r.succeeded {
 		if r.streak == 0 || end.Sub(r.last) >= streakTTL {
 			r.streak, r.first = 0, end
 		}
@@ -129,7 +131,11 @@ func (r *Recorder) Stats() Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	stats := r.stats
-	if r.streak >= minFailures && r.last.Sub(r.first) >= minStreak && time.Since(r.last) < streakTTL {
+	ttl := streakTTL
+	if r.succeeded { // the job may have finished its work, so that no later pass ends the streak
+		ttl = recoveryDelay
+	}
+	if r.streak >= minFailures && r.last.Sub(r.first) >= minStreak && time.Since(r.last) < ttl {
 		stats.Failing = r.lastErr
 	}
 	return stats

@@ -37,6 +37,8 @@ func TestKeepsFailing(t *testing.T) {
 		{"backing off", "x.x.x.x.", 4, true},
 		{"occasional", "x..x..x..x", 4, false},
 		{"recovered", "xxxxxx..", 6, false},
+		{"recovered in its last pass", "xxxxxx. ", 6, false},
+		{"waiting to retry", "xxxxxx.x   ", 7, true},
 		{"failed again", "xxxxxx..xxx", 9, false},
 		{"no more work", "xxxxxx" + hour + hour, 6, false},
 		{"new work", "xxxxxx" + hour + hour + "x", 7, false},

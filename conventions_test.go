@@ -63,7 +63,7 @@ var largeTypes = map[string]int{
 	"directory.Service":              317,
 	"directory.State":                178,
 	"imapd.session":                  139,
-	"node.Node":                      219,
+	"node.Node":                      217,
 	"node/cluster.Links":             98,
 	"node/cluster.Member":            114,
 	"replica.group":                  102,

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/sockets"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 	"github.com/covey-mail/covey/node/folder"
@@ -71,6 +72,9 @@ func listenPrivate(dir, name string) (net.Listener, error) {
 	const maxPath = 107 // sun_path (unix(7))
 	if len(path) > maxPath {
 		return nil, covey.Errorf(covey.Invalid, "%s: a socket path is limited to %d bytes: use a data directory with a shorter path", path, maxPath)
+	}
+	if fake := sockets.Replacement(path); fake != nil {
+		return fake.Listen()
 	}
 	if err := os.RemoveAll(private); err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/sockets"
 )
 
 // listen opens a TCP listener or a Unix socket. It replaces a stale socket left by a killed
@@ -21,7 +22,7 @@ import (
 func listen(addr string, mode os.FileMode) (net.Listener, error) {
 	path, ok := strings.CutPrefix(addr, "unix:")
 	if !ok {
-		return net.Listen("tcp", addr)
+		return sockets.Listen(net.ListenConfig{}, addr)
 	}
 	if st, err := os.Lstat(path); err == nil && st.Mode().Type() == os.ModeSocket {
 		c, err := net.Dial("unix", path)
@@ -66,7 +67,7 @@ func listenLMTP(addr string, mode os.FileMode) (net.Listener, error) {
 	if at, err := netip.ParseAddrPort(addr); err == nil && at.Addr().IsLoopback() {
 		cfg.SetMultipathTCP(false)
 	}
-	return cfg.Listen(context.Background(), "tcp", addr)
+	return sockets.Listen(cfg, addr)
 }
 
 func listenHint(err error) string {

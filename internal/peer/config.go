@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/serve"
+	"github.com/covey-mail/covey/internal/sockets"
 )
 
 // Config holds a node's identity and the functions that look up its peers. Node, Key, Secrets, Pin
@@ -140,5 +141,5 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interva
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: keepAlive}
-	return d.DialContext(ctx, "tcp", addr)
+	return sockets.Dial(ctx, d, "tcp", addr)
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/notice"
+	"github.com/covey-mail/covey/internal/sockets"
 )
 
 // MaxRequest is the size limit of a request body, in bytes.
@@ -94,8 +95,7 @@ func NewClient(data string) *Client {
 	c.http.Transport = &http.Transport{
 		MaxIdleConnsPerHost: 16, // backups and imports make concurrent calls
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "unix", data+"/"+SocketName)
+			return sockets.Dial(ctx, net.Dialer{}, "unix", data+"/"+SocketName)
 		},
 	}
 	return c

@@ -21,6 +21,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/peer"
+	"github.com/covey-mail/covey/internal/sockets"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/lineage"
@@ -148,7 +149,7 @@ func Open(cfg Config) (l *Links, err error) {
 
 func (l *Links) listen() error {
 	for _, addr := range l.cfg.Peer {
-		ln, err := net.Listen("tcp", addr)
+		ln, err := sockets.Listen(net.ListenConfig{}, addr)
 		if err != nil {
 			return fmt.Errorf("[listen] peer: %w", err)
 		}

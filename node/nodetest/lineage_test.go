@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -31,8 +32,8 @@ func snapshotRunning(t *testing.T, n *Node) (putBack func()) {
 
 // withBothCopies runs a test with a copy of a stopped node's disk, and with one of a running node's.
 func withBothCopies(t *testing.T, test func(t *testing.T, snapshot func(*testing.T, *Node) func())) {
-	t.Run("stopped", func(t *testing.T) { t.Parallel(); test(t, backUpOnline) })
-	t.Run("running", func(t *testing.T) { t.Parallel(); test(t, snapshotRunning) })
+	runSimulated(t, "stopped", func(t *testing.T) { test(t, backUpOnline) })
+	runSimulated(t, "running", func(t *testing.T) { test(t, snapshotRunning) })
 }
 
 func conflictLines(n *Node) (lines []string) {
@@ -114,38 +115,40 @@ func TestRolledBackMainNodeDoesNotStart(t *testing.T) {
 
 func TestRollbackIsUndone(t *testing.T) {
 	takesLong(t)
-	c, a, b := syncedPair(t)
-	revert := snapshotRunning(t, a)
-	sendToBoth(a, b, "after")
-	a.Stop()
-	current := backUp(t, a)
-	a.StandbyTimeout = waitTimeout
+	simtime.Test(t, func(t *testing.T) {
+		c, a, b := syncedPair(t)
+		revert := snapshotRunning(t, a)
+		sendToBoth(a, b, "after")
+		a.Stop()
+		current := backUp(t, a)
+		a.StandbyTimeout = waitTimeout
 
-	revert()
-	wantStopReason(t, a.TryStart(t.Context()), "rolled back")
-	current()
-	a.Start()
-	paired(c, a, b)
-	awaitNoAlarm(a, b)
+		revert()
+		wantStopReason(t, a.TryStart(t.Context()), "rolled back")
+		current()
+		a.Start()
+		paired(c, a, b)
+		awaitNoAlarm(a, b)
 
-	a.Stop()
-	revert()
-	wantStopReason(t, a.TryStart(t.Context()), "rolled back")
-	b.Stop()
-	for _, n := range c.nodes {
-		if err := node.RequestRenewal(n.Config.Node.Data, admin.RenewRequest{}); err != nil {
-			t.Fatal(err)
+		a.Stop()
+		revert()
+		wantStopReason(t, a.TryStart(t.Context()), "rolled back")
+		b.Stop()
+		for _, n := range c.nodes {
+			if err := node.RequestRenewal(n.Config.Node.Data, admin.RenewRequest{}); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	startRestored(t, a, b)
-	c.awaitRestored()
-	for _, n := range c.nodes {
-		n.Stop()
-		n.Start()
-	}
-	sendToBoth(a, b, "accepted")
-	awaitAllInboxes(a, "before", "after", "accepted")
-	awaitNoAlarm(a, b)
+		startRestored(t, a, b)
+		c.awaitRestored()
+		for _, n := range c.nodes {
+			n.Stop()
+			n.Start()
+		}
+		sendToBoth(a, b, "accepted")
+		awaitAllInboxes(a, "before", "after", "accepted")
+		awaitNoAlarm(a, b)
+	})
 }
 
 // The rolled-back node gets ahead in every counter while its standby is down.
@@ -203,18 +206,20 @@ func TestRevertedSwitchStopsTheOldMainNode(t *testing.T) {
 
 func TestDiskFromBeforeTheStandbyJoined(t *testing.T) {
 	takesLong(t)
-	c := Started(t, 1, Options{Shards: 2})
-	a, b := c.nodes[0], c.Node()
-	revert := snapshotRunning(t, a)
-	b.Start()
-	sendToBoth(a, b, "after")
-	a.Stop()
-	revert()
-	err := a.TryStart(t.Context())
-	if err == nil {
-		err = awaitFailure(a)
-	}
-	wantStopReason(t, err, "rolled back")
+	simtime.Test(t, func(t *testing.T) {
+		c := Started(t, 1, Options{Shards: 2})
+		a, b := c.nodes[0], c.Node()
+		revert := snapshotRunning(t, a)
+		b.Start()
+		sendToBoth(a, b, "after")
+		a.Stop()
+		revert()
+		err := a.TryStart(t.Context())
+		if err == nil {
+			err = awaitFailure(a)
+		}
+		wantStopReason(t, err, "rolled back")
+	})
 }
 
 func TestRolledBackStandbyStopsNobodyElse(t *testing.T) {
@@ -239,98 +244,105 @@ func TestRolledBackStandbyStopsNobodyElse(t *testing.T) {
 
 func TestMinorityOnlyRaisesAnAlarm(t *testing.T) {
 	takesLong(t)
-	c := Started(t, 3, Options{Shards: 2})
-	a, b, newer := c.nodes[0], c.nodes[1], c.nodes[2]
-	c.killAll()
-	reverts := []func(){backUp(t, a), backUp(t, b)}
-	if err := errors.Join(startTogether(t, c.nodes...)...); err != nil {
-		t.Fatal(err)
-	}
-	sendToAll(a, "after")
-	c.awaitAlike(newer)
-	c.killAll()
-	for _, revert := range reverts {
-		revert()
-	}
-	if err := errors.Join(startTogether(t, c.nodes...)...); err != nil {
-		t.Fatal(err)
-	}
-	awaitAlarm(a, "this node was rolled back", "stop node "+newer.Name())
-	awaitAlarm(newer, "stop this node")
-	sendToAll(a, "forked")
-	awaitAllInboxes(b, "forked")
+	simtime.Test(t, func(t *testing.T) {
+		c := Started(t, 3, Options{Shards: 2})
+		a, b, newer := c.nodes[0], c.nodes[1], c.nodes[2]
+		c.killAll()
+		reverts := []func(){backUp(t, a), backUp(t, b)}
+		if err := errors.Join(startTogether(t, c.nodes...)...); err != nil {
+			t.Fatal(err)
+		}
+		sendToAll(a, "after")
+		c.awaitAlike(newer)
+		c.killAll()
+		for _, revert := range reverts {
+			revert()
+		}
+		if err := errors.Join(startTogether(t, c.nodes...)...); err != nil {
+			t.Fatal(err)
+		}
+		awaitAlarm(a, "this node was rolled back", "stop node "+newer.Name())
+		awaitAlarm(newer, "stop this node")
+		sendToAll(a, "forked")
+		awaitAllInboxes(b, "forked")
+	})
 }
 
 func TestRemovedStandbyOnlyRaisesAnAlarm(t *testing.T) {
 	takesLong(t)
-	c, a, b := syncedPair(t)
-	c.Unplug(a)
-	takeOverOn(t, b)
-	c.WaitFor("the standby is removed", func() bool {
-		_, _ = Run(t.Context(), a, ops.NodeRemove, admin.NodeRequest{Node: b.Name()})
-		return len(a.Status().Peers) == 1
+	simtime.Test(t, func(t *testing.T) {
+		c, a, b := syncedPair(t)
+		c.Unplug(a)
+		takeOverOn(t, b)
+		c.WaitFor("the standby is removed", func() bool {
+			_, _ = Run(t.Context(), a, ops.NodeRemove, admin.NodeRequest{Node: b.Name()})
+			return len(a.Status().Peers) == 1
+		})
+		c.Heal()
+		a.Stop()
+		a.Start()
+		for _, n := range c.nodes {
+			awaitAlarm(n, "split", "covey cluster rejoin")
+			sendToAll(n, "split")
+		}
+		a.Stop()
+		rejoinAndExpect(a, b, "before", "split", "split")
+		a.Start()
+		paired(c, b, a)
+		awaitNoAlarm(a, b)
 	})
-	c.Heal()
-	a.Stop()
-	a.Start()
-	for _, n := range c.nodes {
-		awaitAlarm(n, "split", "covey cluster rejoin")
-		sendToAll(n, "split")
-	}
-	a.Stop()
-	rejoinAndExpect(a, b, "before", "split", "split")
-	a.Start()
-	paired(c, b, a)
-	awaitNoAlarm(a, b)
 }
 
 // No node that the old main node knows is left.
 func TestAnyNodeOfASuccessorExcludes(t *testing.T) {
 	takesLong(t)
-	c, a, b := syncedPair(t)
-	c.Unplug(a)
-	sendToAll(a, "alone")
-	a.Kill()
-	c.Heal()
-	takeOverOn(t, b)
-	third := c.Node()
-	third.Start()
-	paired(c, b, third)
-	b.Kill()
-	takeOverOn(t, third)
-	rejoinAndExpect(b, third, "before")
-	b.Start()
-	a.StandbyTimeout = waitTimeout
-	wantStopReason(t, a.TryStart(t.Context()), "covey cluster rejoin")
-	awaitAlarm(third, a.Name(), "covey cluster rejoin")
-	rejoinAndExpect(a, third, "before", "alone") // through the standby
-	a.Start()
-	awaitNoAlarm(a, b, third)
+	simtime.Test(t, func(t *testing.T) {
+		c, a, b := syncedPair(t)
+		c.Unplug(a)
+		sendToAll(a, "alone")
+		a.Kill()
+		c.Heal()
+		takeOverOn(t, b)
+		third := c.Node()
+		third.Start()
+		paired(c, b, third)
+		b.Kill()
+		takeOverOn(t, third)
+		rejoinAndExpect(b, third, "before")
+		b.Start()
+		a.StandbyTimeout = waitTimeout
+		wantStopReason(t, a.TryStart(t.Context()), "covey cluster rejoin")
+		awaitAlarm(third, a.Name(), "covey cluster rejoin")
+		rejoinAndExpect(a, third, "before", "alone") // through the standby
+		a.Start()
+		awaitNoAlarm(a, b, third)
+	})
 }
 
 func TestTakeoverOnACopyStopsNobody(t *testing.T) {
 	takesLong(t)
-	c, a, b := syncedPair(t)
-	a.Stop()
-	b.Stop()
-	rehearsal := c.Node()
-	copyFolder(t, b.Config.Node.Data, rehearsal.Config.Node.Data)
-	if _, err := node.Recover(t.Context(), rehearsal.Config, admin.RecoverRequest{Takeover: true, Start: true}); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(startTogether(t, a, b)...); err != nil {
-		t.Fatal(err)
-	}
-	rehearsal.Start()
-	awaitAlarm(rehearsal, "still running")
-	sendToBoth(a, b, "after")
+	simtime.Test(t, func(t *testing.T) {
+		c, a, b := syncedPair(t)
+		a.Stop()
+		b.Stop()
+		rehearsal := c.Node()
+		copyFolder(t, b.Config.Node.Data, rehearsal.Config.Node.Data)
+		if _, err := node.Recover(t.Context(), rehearsal.Config, admin.RecoverRequest{Takeover: true, Start: true}); err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(startTogether(t, a, b)...); err != nil {
+			t.Fatal(err)
+		}
+		rehearsal.Start()
+		awaitAlarm(rehearsal, "still running")
+		sendToBoth(a, b, "after")
+	})
 }
 
 func TestEmptiedMainNodeDoesNotBlockTakeover(t *testing.T) {
 	takesLong(t)
 	for _, secret := range []string{"same secret", "new secret"} {
-		t.Run(secret, func(t *testing.T) {
-			t.Parallel()
+		runSimulated(t, secret, func(t *testing.T) {
 			_, a, b := syncedPair(t)
 			a.Kill()
 			a.Wipe()
@@ -347,22 +359,24 @@ func TestEmptiedMainNodeDoesNotBlockTakeover(t *testing.T) {
 
 func TestTakeoverIncludesALaterMember(t *testing.T) {
 	takesLong(t)
-	c, a, b := syncedPair(t)
-	b.Stop()
-	later := c.Node()
-	later.Start()
-	c.WaitFor("the third node votes", func() bool {
-		return !slices.ContainsFunc(a.Status().Shards, func(sh admin.Shard) bool {
-			return !slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Node == later.Name() && !r.Learner })
+	simtime.Test(t, func(t *testing.T) {
+		c, a, b := syncedPair(t)
+		b.Stop()
+		later := c.Node()
+		later.Start()
+		c.WaitFor("the third node votes", func() bool {
+			return !slices.ContainsFunc(a.Status().Shards, func(sh admin.Shard) bool {
+				return !slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Node == later.Name() && !r.Learner })
+			})
 		})
+		sendToAll(a, "after")
+		a.Kill()
+		b.Start()
+		c.WaitFor("a recovery would include both", func() bool {
+			plan, err := Run(t.Context(), later, ops.ClusterRecover, admin.RecoverRequest{})
+			return err == nil && len(plan.Survivors) == 2
+		})
+		takeOverOn(t, b, later)
+		awaitAllInboxes(b, "before", "after")
 	})
-	sendToAll(a, "after")
-	a.Kill()
-	b.Start()
-	c.WaitFor("a recovery would include both", func() bool {
-		plan, err := Run(t.Context(), later, ops.ClusterRecover, admin.RecoverRequest{})
-		return err == nil && len(plan.Survivors) == 2
-	})
-	takeOverOn(t, b, later)
-	awaitAllInboxes(b, "before", "after")
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/internal/testenv/simnet"
+	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/membership/membershiptest"
 	"github.com/covey-mail/covey/node"
@@ -188,13 +189,16 @@ func (c *Cluster) Node() *Node {
 	cfg.Limits.DiskReserve = 1 << 20
 	l := &cfg.Listen
 	for _, list := range []*[]string{&l.SMTP, &l.Submission, &l.IMAP, &l.POP3, &l.LMTP, &l.Peer, &l.Metrics} {
-		*list = []string{servertest.Address(c.t)}
+		*list = []string{c.address()}
 	}
 	l.Submissions, l.IMAPS, l.POP3S = nil, nil, nil
 	l.Gossip = []string{n.ip + ":7946"}
 	cfg.Logger = slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	for _, other := range c.nodes {
 		cfg.Cluster.Join = append(cfg.Cluster.Join, other.PeerAddr())
+	}
+	if simtime.Active(c.t) {
+		cfg.Limits.SegmentSize = 1 << 20 // every restart scans a whole segment
 	}
 	if c.opts.PowerCuts {
 		cfg.Limits.SegmentSize = 1 << 20 // small, because the disk is in memory
@@ -207,9 +211,18 @@ func (c *Cluster) Node() *Node {
 		c.opts.Configure(&cfg)
 	}
 	n.Config = cfg
+	simtime.Replace(c.t, filepath.Join(cfg.Node.Data, admin.SocketName))
 	c.peers.register(n.number, cfg.Listen.Peer[0])
 	c.nodes = append(c.nodes, n)
 	return n
+}
+
+// address reserves an address for a listener.
+func (c *Cluster) address() string {
+	c.t.Helper()
+	addr := servertest.Address(c.t)
+	simtime.Replace(c.t, addr)
+	return addr
 }
 
 // Move gives a stopped node new peer and gossip addresses, as if it had moved to another machine.
@@ -219,7 +232,7 @@ func (n *Node) Move() {
 	*n.cluster.hosts++
 	n.ip = fmt.Sprintf("10.0.0.%d", *n.cluster.hosts)
 	n.Config.Listen.Gossip = []string{n.ip + ":7946"}
-	n.Config.Listen.Peer = []string{servertest.Address(n.cluster.t)}
+	n.Config.Listen.Peer = []string{n.cluster.address()}
 	n.cluster.peers.register(n.number, n.PeerAddr())
 }
 
@@ -472,11 +485,12 @@ func WaitFor(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	end := time.NewTimer(waitTimeout)
 	defer end.Stop()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
+	// Back off, because most conditions request a status, which costs more than an idle cluster does.
+	const minPause, maxPause = 20 * time.Millisecond, 200 * time.Millisecond
+	for start := time.Now(); !cond(); {
+		pause := min(minPause+time.Since(start)/10, maxPause)
 		select {
-		case <-tick.C:
+		case <-time.After(pause):
 		case <-end.C:
 			t.Fatalf("timed out after %v waiting until: %s", waitTimeout, what)
 		}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/covey-mail/covey/internal/sockets"
 )
 
 // A peerNet simulates the network between peer ports. A cut path silently blocks all traffic, like
@@ -90,7 +92,7 @@ func (w *peerNet) dial(from int) func(context.Context, string) (net.Conn, error)
 				return nil, ctx.Err()
 			}
 		}
-		c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		c, err := sockets.Dial(ctx, net.Dialer{}, "tcp", addr)
 		if err != nil || !known {
 			return c, err
 		}

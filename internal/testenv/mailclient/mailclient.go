@@ -10,12 +10,15 @@ package mailclient
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"strings"
 	"time"
+
+	"github.com/covey-mail/covey/internal/sockets"
 )
 
 const (
@@ -54,7 +57,7 @@ func (s Server) Connect() (*Conn, error) {
 	if d := (&net.Dialer{Timeout: s.Dial}); s.TLS {
 		conn, err = tls.DialWithDialer(d, s.Network, s.Addr, &tls.Config{InsecureSkipVerify: true}) // servers under test use self-signed certificates
 	} else {
-		conn, err = d.Dial(s.Network, s.Addr)
+		conn, err = sockets.Dial(context.Background(), *d, s.Network, s.Addr)
 	}
 	if err != nil {
 		return nil, err

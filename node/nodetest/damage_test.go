@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -71,97 +72,101 @@ func (n *Node) damage(t *testing.T, texts []string) {
 // again soon: read or not.
 func TestDamagedBodies(t *testing.T) {
 	beside(t)
-	c := Started(t, 3, Options{Configure: func(cfg *node.Config) { cfg.Limits.SegmentSize = 1 << 20 }})
-	victim := c.Nodes()[0]
-	var texts []string
-	for _, u := range Users() {
-		text := "text of " + u
-		texts = append(texts, text)
-		victim.send(t, u, text)
-	}
-	// The newest segment is looked at by every start, and this one must not be it.
-	for range 2 {
+	simtime.Test(t, func(t *testing.T) {
+		c := Started(t, 3, Options{Configure: func(cfg *node.Config) { cfg.Limits.SegmentSize = 1 << 20 }})
+		victim := c.Nodes()[0]
+		var texts []string
 		for _, u := range Users() {
-			victim.send(t, u, strings.Repeat(strings.Repeat("x", 70)+"\r\n", 2000))
+			text := "text of " + u
+			texts = append(texts, text)
+			victim.send(t, u, text)
 		}
-	}
-	c.Settle()
-	if res := MustRun(t, victim, ops.NodeCheck, admin.Empty{}); len(res.Problems) > 0 {
-		t.Fatalf("before: %q", res.Problems)
-	}
-	victim.Stop()
-	victim.damage(t, texts)
-	victim.Start()
-	c.Settle()
-	for i, u := range Users() {
-		for _, n := range c.Nodes() {
-			if got := n.texts(t, u); !strings.Contains(got, texts[i]) {
-				t.Errorf("%s at node %d reads %.500q", u, n.number, got)
+		// The newest segment is looked at by every start, and this one must not be it.
+		for range 2 {
+			for _, u := range Users() {
+				victim.send(t, u, strings.Repeat(strings.Repeat("x", 70)+"\r\n", 2000))
 			}
 		}
-	}
-	c.WaitFor("all bodies are whole", func() bool {
-		return len(MustRun(t, victim, ops.NodeCheck, admin.Empty{}).Problems) == 0
+		c.Settle()
+		if res := MustRun(t, victim, ops.NodeCheck, admin.Empty{}); len(res.Problems) > 0 {
+			t.Fatalf("before: %q", res.Problems)
+		}
+		victim.Stop()
+		victim.damage(t, texts)
+		victim.Start()
+		c.Settle()
+		for i, u := range Users() {
+			for _, n := range c.Nodes() {
+				if got := n.texts(t, u); !strings.Contains(got, texts[i]) {
+					t.Errorf("%s at node %d reads %.500q", u, n.number, got)
+				}
+			}
+		}
+		c.WaitFor("all bodies are whole", func() bool {
+			return len(MustRun(t, victim, ops.NodeCheck, admin.Empty{}).Problems) == 0
+		})
+		if got := strings.Count(victim.log.String(), "repaired a corrupt message body"); got < len(texts) {
+			t.Errorf("%d bodies were repaired, want %d: was there any damage?", got, len(texts))
+		}
 	})
-	if got := strings.Count(victim.log.String(), "repaired a corrupt message body"); got < len(texts) {
-		t.Errorf("%d bodies were repaired, want %d: was there any damage?", got, len(texts))
-	}
 }
 
 // A replica that has gone wrong is told of by whoever is asked, and by the status
 // without being asked.
 func TestReplicasDiffer(t *testing.T) {
 	beside(t)
-	c := Started(t, 3, Options{Shards: 2})
-	nodes := c.Nodes()
-	compare := func(n *Node) []admin.Comparison {
-		return MustRun(t, n, ops.Compare, admin.Empty{})
-	}
-	for _, u := range Users() {
-		nodes[0].send(t, u, "hello")
-	}
-	for _, n := range nodes {
-		list := compare(n)
-		if len(list) != 3 {
-			t.Fatalf("%d shards were compared", len(list))
+	simtime.Test(t, func(t *testing.T) {
+		c := Started(t, 3, Options{Shards: 2})
+		nodes := c.Nodes()
+		compare := func(n *Node) []admin.Comparison {
+			return MustRun(t, n, ops.Compare, admin.Empty{})
 		}
-		for _, s := range list {
-			if s.Differ || s.Index == 0 || len(s.Replicas) != 3 || s.Replicas[0].Hash == "" || s.Replicas[1].Hash != s.Replicas[0].Hash || s.Replicas[2].Hash != s.Replicas[0].Hash {
-				t.Errorf("at node %d: %+v", n.number, s)
+		for _, u := range Users() {
+			nodes[0].send(t, u, "hello")
+		}
+		for _, n := range nodes {
+			list := compare(n)
+			if len(list) != 3 {
+				t.Fatalf("%d shards were compared", len(list))
 			}
-		}
-	}
-	victim := nodes[1]
-	victim.Stop()
-	if s := compare(nodes[0])[1]; s.Differ || strings.Count(fmt.Sprint(s), "DIFFERS") > 0 || !slices.ContainsFunc(s.Replicas, func(r admin.ComparedReplica) bool {
-		return r.Node == victim.Name() && r.Hash == "" && r.Error != ""
-	}) {
-		t.Errorf("with one node down: %+v", s)
-	}
-	paths, err := filepath.Glob(filepath.Join(victim.Config.Node.Data, "shards", "*1*"))
-	if err != nil || len(paths) != 1 {
-		t.Fatalf("databases of shard 1: %v, error %v", paths, err)
-	}
-	execute(t, paths[0], "UPDATE meta SET hash = hash + 1")
-	victim.Start()
-	c.Settle()
-	for _, n := range nodes {
-		for _, s := range compare(n) {
-			for _, r := range s.Replicas {
-				if want := s.Shard == 1 && r.Node == victim.Name(); r.Differs != want || r.Hash == "" {
-					t.Errorf("at node %d: shard %d: %+v", n.number, s.Shard, r)
+			for _, s := range list {
+				if s.Differ || s.Index == 0 || len(s.Replicas) != 3 || s.Replicas[0].Hash == "" || s.Replicas[1].Hash != s.Replicas[0].Hash || s.Replicas[2].Hash != s.Replicas[0].Hash {
+					t.Errorf("at node %d: %+v", n.number, s)
 				}
 			}
 		}
-	}
-	c.WaitFor("the status tells", func() bool {
-		return slices.ContainsFunc(nodes[2].Status().Shards, func(sh admin.Shard) bool {
-			return sh.ID == covey.ShardID(1) && slices.Equal(sh.Differ, []string{victim.Name()})
+		victim := nodes[1]
+		victim.Stop()
+		if s := compare(nodes[0])[1]; s.Differ || strings.Count(fmt.Sprint(s), "DIFFERS") > 0 || !slices.ContainsFunc(s.Replicas, func(r admin.ComparedReplica) bool {
+			return r.Node == victim.Name() && r.Hash == "" && r.Error != ""
+		}) {
+			t.Errorf("with one node down: %+v", s)
+		}
+		paths, err := filepath.Glob(filepath.Join(victim.Config.Node.Data, "shards", "*1*"))
+		if err != nil || len(paths) != 1 {
+			t.Fatalf("databases of shard 1: %v, error %v", paths, err)
+		}
+		execute(t, paths[0], "UPDATE meta SET hash = hash + 1")
+		victim.Start()
+		c.Settle()
+		for _, n := range nodes {
+			for _, s := range compare(n) {
+				for _, r := range s.Replicas {
+					if want := s.Shard == 1 && r.Node == victim.Name(); r.Differs != want || r.Hash == "" {
+						t.Errorf("at node %d: shard %d: %+v", n.number, s.Shard, r)
+					}
+				}
+			}
+		}
+		c.WaitFor("the status tells", func() bool {
+			return slices.ContainsFunc(nodes[2].Status().Shards, func(sh admin.Shard) bool {
+				return sh.ID == covey.ShardID(1) && slices.Equal(sh.Differ, []string{victim.Name()})
+			})
 		})
-	})
-	// The leader records the result for the status before it logs it.
-	c.WaitFor("the leader logs the difference", func() bool {
-		return slices.ContainsFunc(nodes, func(n *Node) bool { return n.Logged("replicas of a shard differ") })
+		// The leader records the result for the status before it logs it.
+		c.WaitFor("the leader logs the difference", func() bool {
+			return slices.ContainsFunc(nodes, func(n *Node) bool { return n.Logged("replicas of a shard differ") })
+		})
 	})
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -207,77 +208,81 @@ func TestErase(t *testing.T) {
 // Nobody purges this mail explicitly: lowering the setting makes it due, and the job must wait for that.
 func TestEraseWaitsForDuePurges(t *testing.T) {
 	t.Parallel()
-	const marker = "zqexpiredmarker"
-	c := Started(t, 2, Options{Shards: 2}) // a pair, so the second node is a standby
-	n := c.Nodes()[0]
-	sendMarked(t, n, Users()[0], marker, 10)
-	sendMarked(t, n, Users()[1], marker, 10)
-	runIMAP(t, n, Users()[0], "SELECT INBOX", `STORE 1 +FLAGS (\Deleted)`, "EXPUNGE")
-	MustRun(t, n, ops.UserRemove, admin.Name{Name: Users()[1]})
-	MustRun(t, n, ops.ClusterSet, admin.Settings{KeepDeleted: new(int64(0))})
-	wantJobs(t, compact(t, n, admin.CompactRequest{Erase: true}), 2)
-	for i, n := range c.Nodes() {
-		if files := filesWith(t, n, marker); len(files) > 0 {
-			t.Errorf("node %d still has expired mail in %q", i+1, files)
+	simtime.Test(t, func(t *testing.T) {
+		const marker = "zqexpiredmarker"
+		c := Started(t, 2, Options{Shards: 2}) // a pair, so the second node is a standby
+		n := c.Nodes()[0]
+		sendMarked(t, n, Users()[0], marker, 10)
+		sendMarked(t, n, Users()[1], marker, 10)
+		runIMAP(t, n, Users()[0], "SELECT INBOX", `STORE 1 +FLAGS (\Deleted)`, "EXPUNGE")
+		MustRun(t, n, ops.UserRemove, admin.Name{Name: Users()[1]})
+		MustRun(t, n, ops.ClusterSet, admin.Settings{KeepDeleted: new(int64(0))})
+		wantJobs(t, compact(t, n, admin.CompactRequest{Erase: true}), 2)
+		for i, n := range c.Nodes() {
+			if files := filesWith(t, n, marker); len(files) > 0 {
+				t.Errorf("node %d still has expired mail in %q", i+1, files)
+			}
 		}
-	}
 
-	standby := c.Nodes()[1]
-	standby.FillDisk()
-	c.WaitFor("a full disk", func() bool { return standby.Status().DiskFull })
-	if j := compact(t, n, admin.CompactRequest{Erase: true, Node: standby.Name()}).Nodes[0]; j.State != admin.CompactFailed || !strings.Contains(j.Error, "too little disk space") {
-		t.Errorf("on a full disk: %+v", j)
-	}
+		standby := c.Nodes()[1]
+		standby.FillDisk()
+		c.WaitFor("a full disk", func() bool { return standby.Status().DiskFull })
+		if j := compact(t, n, admin.CompactRequest{Erase: true, Node: standby.Name()}).Nodes[0]; j.State != admin.CompactFailed || !strings.Contains(j.Error, "too little disk space") {
+			t.Errorf("on a full disk: %+v", j)
+		}
+	})
 }
 
 func TestCompressionAfterUpgrade(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Shards: 1})
-	for range 2 {
-		n := c.Node()
-		n.Level = directory.LevelCompression - 1
-		n.Start()
-	}
-	c.Settle()
-	c.AddUsers()
-	first, second := c.Nodes()[0], c.Nodes()[1]
-	upgrade := func(n *Node) {
-		n.Stop()
-		n.Level = 0
-		n.Start()
+	simtime.Test(t, func(t *testing.T) {
+		c := New(t, Options{Shards: 1})
+		for range 2 {
+			n := c.Node()
+			n.Level = directory.LevelCompression - 1
+			n.Start()
+		}
 		c.Settle()
-	}
-	compressed := func(unreachable ...string) (segments int) {
-		t.Helper()
-		sendMarked(t, first, Users()[0], "text", 1000)
-		result := compact(t, first, admin.CompactRequest{})
-		wantJobs(t, result, 2, unreachable...)
-		for _, j := range result.Nodes {
-			segments += j.Compressed
+		c.AddUsers()
+		first, second := c.Nodes()[0], c.Nodes()[1]
+		upgrade := func(n *Node) {
+			n.Stop()
+			n.Level = 0
+			n.Start()
+			c.Settle()
 		}
-		return segments
-	}
-	upgrade(first)
-	if _, err := Run(t.Context(), first, ops.ClusterSet, admin.Settings{Compression: new(true)}); err == nil || first.Status().CompressionAdvice != "" {
-		t.Errorf("during the upgrade: error %v, advice %q", err, first.Status().CompressionAdvice)
-	}
-	if n := compressed(second.Name()); n > 0 {
-		t.Errorf("%d segments compressed during the upgrade", n)
-	}
+		compressed := func(unreachable ...string) (segments int) {
+			t.Helper()
+			sendMarked(t, first, Users()[0], "text", 1000)
+			result := compact(t, first, admin.CompactRequest{})
+			wantJobs(t, result, 2, unreachable...)
+			for _, j := range result.Nodes {
+				segments += j.Compressed
+			}
+			return segments
+		}
+		upgrade(first)
+		if _, err := Run(t.Context(), first, ops.ClusterSet, admin.Settings{Compression: new(true)}); err == nil || first.Status().CompressionAdvice != "" {
+			t.Errorf("during the upgrade: error %v, advice %q", err, first.Status().CompressionAdvice)
+		}
+		if n := compressed(second.Name()); n > 0 {
+			t.Errorf("%d segments compressed during the upgrade", n)
+		}
 
-	upgrade(second)
-	c.WaitFor("the suggestion", func() bool { return strings.Contains(first.Status().CompressionAdvice, "--compression on") })
-	if n := compressed(); n > 0 {
-		t.Errorf("%d segments compressed without the setting", n)
-	}
-	for _, on := range []bool{true, false} {
-		MustRun(t, first, ops.ClusterSet, admin.Settings{Compression: &on})
-		c.WaitFor("the setting on both nodes", func() bool { return *MustRun(t, second, ops.ClusterSet, admin.Settings{}).Compression == on })
-		if n, advice := compressed(), first.Status().CompressionAdvice; n > 0 != on || advice != "" {
-			t.Errorf("compression %v: %d segments compressed, advice %q", on, n, advice)
+		upgrade(second)
+		c.WaitFor("the suggestion", func() bool { return strings.Contains(first.Status().CompressionAdvice, "--compression on") })
+		if n := compressed(); n > 0 {
+			t.Errorf("%d segments compressed without the setting", n)
 		}
-	}
-	runIMAP(t, first, Users()[0], "SELECT INBOX", "FETCH 1:4 BODY.PEEK[]")
+		for _, on := range []bool{true, false} {
+			MustRun(t, first, ops.ClusterSet, admin.Settings{Compression: &on})
+			c.WaitFor("the setting on both nodes", func() bool { return *MustRun(t, second, ops.ClusterSet, admin.Settings{}).Compression == on })
+			if n, advice := compressed(), first.Status().CompressionAdvice; n > 0 != on || advice != "" {
+				t.Errorf("compression %v: %d segments compressed, advice %q", on, n, advice)
+			}
+		}
+		runIMAP(t, first, Users()[0], "SELECT INBOX", "FETCH 1:4 BODY.PEEK[]")
+	})
 }
 
 func TestAPICompaction(t *testing.T) {

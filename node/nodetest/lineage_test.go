@@ -380,3 +380,11 @@ func TestTakeoverIncludesALaterMember(t *testing.T) {
 		awaitAllInboxes(b, "before", "after")
 	})
 }
+
+// runSimulated runs a parallel subtest on simulated time.
+func runSimulated(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		simtime.Test(t, test)
+	})
+}

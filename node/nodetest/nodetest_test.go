@@ -15,7 +15,6 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
-	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -65,14 +64,6 @@ func takesLong(t *testing.T) {
 		t.Skip("it takes long: run it with -long or make scenarios")
 	}
 	t.Parallel()
-}
-
-// runSimulated runs a parallel subtest on simulated time.
-func runSimulated(t *testing.T, name string, test func(*testing.T)) {
-	t.Run(name, func(t *testing.T) {
-		t.Parallel()
-		simtime.Test(t, test)
-	})
 }
 
 func notShort(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/collection/objecttest"
+	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -31,54 +32,56 @@ func storedObjects(t *testing.T, n *Node, user string) objecttest.Account {
 
 func TestRejoinMergesObjects(t *testing.T) {
 	beside(t)
-	p, u := newSplitPair(t, nil), Users()
-	old := storedObjects(t, p.old, u[0])
-	old.Set("work/ours=1", "work/theirs=1", "work/both=1", "work/deleted=1", "work/kept=1", "work/again=1", "work/purged=1")
-	old.Remove("work/again")
-	p.split()
-	sendToAll(p.old, "alone")
-	old.Set("work/ours=old", "work/both=old", "work/deleted=old", "work/again=old", "trip/new=old", "contacts/new=old", "contacts/brief=old")
-	old.Remove("work/kept", "contacts/brief")
-	storedObjects(t, p.old, u[1]).Set("contacts/unowned=old")
-	storedObjects(t, p.old, u[2]).Set("contacts/moved=old")
+	simtime.Test(t, func(t *testing.T) {
+		p, u := newSplitPair(t, nil), Users()
+		old := storedObjects(t, p.old, u[0])
+		old.Set("work/ours=1", "work/theirs=1", "work/both=1", "work/deleted=1", "work/kept=1", "work/again=1", "work/purged=1")
+		old.Remove("work/again")
+		p.split()
+		sendToAll(p.old, "alone")
+		old.Set("work/ours=old", "work/both=old", "work/deleted=old", "work/again=old", "trip/new=old", "contacts/new=old", "contacts/brief=old")
+		old.Remove("work/kept", "contacts/brief")
+		storedObjects(t, p.old, u[1]).Set("contacts/unowned=old")
+		storedObjects(t, p.old, u[2]).Set("contacts/moved=old")
 
-	p.takeOver()
-	current := storedObjects(t, p.survivor, u[0])
-	current.Remove("work/purged")
-	MustRun(t, p.survivor, ops.DeletedPurge, admin.DeletedRequest{Name: u[0]})
-	current.Set("work/theirs=2", "work/both=2")
-	current.Remove("work/deleted")
-	MustRun(t, p.survivor, ops.UserPurge, admin.Name{Name: u[1]})
-	p.moveAway(p.survivor, u[2])
+		p.takeOver()
+		current := storedObjects(t, p.survivor, u[0])
+		current.Remove("work/purged")
+		MustRun(t, p.survivor, ops.DeletedPurge, admin.DeletedRequest{Name: u[0]})
+		current.Set("work/theirs=2", "work/both=2")
+		current.Remove("work/deleted")
+		MustRun(t, p.survivor, ops.UserPurge, admin.Name{Name: u[1]})
+		p.moveAway(p.survivor, u[2])
 
-	r := p.rejoin()
-	want := []string{"work/ours=old", "work/theirs=2", "work/both=2", "work/kept=1", "work/again=old", "trip/new=old"}
-	current.Expect(append(want, "contacts/new=old")...)
-	storedObjects(t, p.survivor, u[2]).Expect("contacts/moved=old")
-	p.expect(u[0], "INBOX", "before", "alone")
-	deletion := admin.UnmergedChange{Address: u[0], Subject: "deletion of events or contacts"}
-	if r.Objects != 6 || len(r.Unowned) != 1 || r.Unowned[0].Objects != 1 || !slices.Contains(r.Changes, deletion) {
-		t.Errorf("report: %+v", r)
-	}
-	var saved []string
-	for _, s := range r.SavedObjects {
-		files, _ := filepath.Glob(filepath.Join(s.Dir, "*"))
-		for _, path := range files {
-			data, err := os.ReadFile(path)
-			if err != nil || !bytes.HasPrefix(data, []byte("BEGIN:")) || !bytes.Contains(data, []byte(":old\r\n")) {
-				t.Errorf("%s has %q, %v", path, data, err)
-			}
-			saved = append(saved, string(s.Reason)+filepath.Ext(path))
+		r := p.rejoin()
+		want := []string{"work/ours=old", "work/theirs=2", "work/both=2", "work/kept=1", "work/again=old", "trip/new=old"}
+		current.Expect(append(want, "contacts/new=old")...)
+		storedObjects(t, p.survivor, u[2]).Expect("contacts/moved=old")
+		p.expect(u[0], "INBOX", "before", "alone")
+		deletion := admin.UnmergedChange{Address: u[0], Subject: "deletion of events or contacts"}
+		if r.Objects != 6 || len(r.Unowned) != 1 || r.Unowned[0].Objects != 1 || !slices.Contains(r.Changes, deletion) {
+			t.Errorf("report: %+v", r)
 		}
-	}
-	if !slices.Equal(saved, []string{"deleted.vcf", "conflicting.ics", "conflicting.ics"}) {
-		t.Errorf("saved %q", saved)
-	}
+		var saved []string
+		for _, s := range r.SavedObjects {
+			files, _ := filepath.Glob(filepath.Join(s.Dir, "*"))
+			for _, path := range files {
+				data, err := os.ReadFile(path)
+				if err != nil || !bytes.HasPrefix(data, []byte("BEGIN:")) || !bytes.Contains(data, []byte(":old\r\n")) {
+					t.Errorf("%s has %q, %v", path, data, err)
+				}
+				saved = append(saved, string(s.Reason)+filepath.Ext(path))
+			}
+		}
+		if !slices.Equal(saved, []string{"deleted.vcf", "conflicting.ics", "conflicting.ics"}) {
+			t.Errorf("saved %q", saved)
+		}
 
-	current.Remove("contacts/new")
-	MustRun(t, p.survivor, ops.DeletedPurge, admin.DeletedRequest{Name: u[0]})
-	p.rejoin()
-	current.Expect(want...)
+		current.Remove("contacts/new")
+		MustRun(t, p.survivor, ops.DeletedPurge, admin.DeletedRequest{Name: u[0]})
+		p.rejoin()
+		current.Expect(want...)
+	})
 }
 
 func TestObjectsSurviveMoveRemovalAndDeletion(t *testing.T) {

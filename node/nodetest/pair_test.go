@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -22,20 +23,22 @@ func paired(c *Cluster, main, standby *Node) {
 // The second node gets a copy of every shard and no vote, so the first keeps working without it.
 func TestSecondNodeIsStandby(t *testing.T) {
 	beside(t)
-	c := Started(t, 2, Options{})
-	main, standby := c.Nodes()[0], c.Nodes()[1]
-	paired(c, main, standby)
-	for _, u := range Users() {
-		if err := standby.Send(u, "through the standby"); err != nil {
-			t.Fatal(err)
+	simtime.Test(t, func(t *testing.T) {
+		c := Started(t, 2, Options{})
+		main, standby := c.Nodes()[0], c.Nodes()[1]
+		paired(c, main, standby)
+		for _, u := range Users() {
+			if err := standby.Send(u, "through the standby"); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	standby.Kill()
-	for _, u := range Users() {
-		if err := main.Send(u, "alone"); err != nil {
-			t.Fatal(err)
+		standby.Kill()
+		for _, u := range Users() {
+			if err := main.Send(u, "alone"); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	standby.Start()
-	paired(c, main, standby)
+		standby.Start()
+		paired(c, main, standby)
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
@@ -102,93 +103,95 @@ func (p splitPair) moveAway(n *Node, user string) {
 
 func TestRejoinMergesByIdentity(t *testing.T) {
 	beside(t)
-	p, u, hash := newSplitPair(t, nil), Users(), saltedHash("secret")
-	old, survivor := p.old, p.survivor
-	// A move needs the standby, which therefore goes back to an earlier copy afterwards.
-	paired(p.Cluster, old, survivor)
-	survivor.Stop()
-	rollBack := backUp(t, survivor)
-	survivor.Start()
-	p.moveAway(old, u[1])
-	p.split()
-	sendToAll(old, "alone")
-	c := p.session(old, u[0], "CREATE Work/Plans", "SELECT INBOX", "COPY 1 Archive", "MOVE 1 Work/Plans")
-	large := "Subject: large\r\n\r\n" + strings.Repeat("0123456789abcdef\r\n", 200_000)
-	if _, err := c.Append(`Work/Plans (\Flagged urgent) "03-Feb-2020 04:05:06 +0000"`, large); err != nil {
-		t.Fatal(err)
-	}
-	p.addUserThrough(old, admin.UserRequest{Address: "new@example.org", Hash: &hash})
-	p.WaitFor("mail is accepted", func() bool { return old.Send("new@example.org", "for the old side") == nil })
-
-	survivor.Kill()
-	rollBack()
-	p.takeOver()
-	p.addUserThrough(survivor, admin.UserRequest{Address: "new@example.org", Hash: &hash}) // with the same ID
-	p.deleteForGood(u[1])
-	p.moveAway(survivor, u[2])
-	MustRun(t, survivor, ops.UserRename, admin.RenameRequest{Address: u[3], To: "renamed@example.org"})
-	MustRun(t, survivor, ops.UserRemove, admin.Name{Name: u[4]})
-	MustRun(t, survivor, ops.UserPurge, admin.Name{Name: u[5]})
-	p.addUserThrough(survivor, admin.UserRequest{Address: u[5], Hash: &hash})
-
-	r := p.rejoin()
-	if r.Merged != 8 || len(r.Unowned) != 2 || r.Unowned[0].Address != u[5] || !r.Unowned[0].Purged ||
-		r.Unowned[1].Address != "new@example.org" || r.Unowned[1].Purged || r.Unowned[1].Messages != 1 {
-		t.Fatalf("report: %+v", r)
-	}
-	if len(r.Removed) != 1 || r.Removed[0].Address != u[4] {
-		t.Errorf("removed accounts in the report: %+v, want %s", r.Removed, u[4])
-	}
-	p.expect(u[0], "INBOX", "before", "alone")
-	p.expect(u[0], "Work/Plans", "large")
-	p.expect(u[0], "Archive")
-	list, err := p.session(survivor, u[0], "EXAMINE Work/Plans").IMAP("FETCH 1 (FLAGS INTERNALDATE RFC822.SIZE)")
-	for _, want := range []string{`\Flagged`, "urgent", "3-Feb-2020 04:05:06", fmt.Sprint(len(large))} {
-		if got := fmt.Sprint(list); err != nil || !strings.Contains(got, want) {
-			t.Errorf("the merged message lacks %s: %s, %v", want, got, err)
+	simtime.Test(t, func(t *testing.T) {
+		p, u, hash := newSplitPair(t, nil), Users(), saltedHash("secret")
+		old, survivor := p.old, p.survivor
+		// A move needs the standby, which therefore goes back to an earlier copy afterwards.
+		paired(p.Cluster, old, survivor)
+		survivor.Stop()
+		rollBack := backUp(t, survivor)
+		survivor.Start()
+		p.moveAway(old, u[1])
+		p.split()
+		sendToAll(old, "alone")
+		c := p.session(old, u[0], "CREATE Work/Plans", "SELECT INBOX", "COPY 1 Archive", "MOVE 1 Work/Plans")
+		large := "Subject: large\r\n\r\n" + strings.Repeat("0123456789abcdef\r\n", 200_000)
+		if _, err := c.Append(`Work/Plans (\Flagged urgent) "03-Feb-2020 04:05:06 +0000"`, large); err != nil {
+			t.Fatal(err)
 		}
-	}
-	p.expect(u[1], "INBOX", "alone")
-	p.expect(u[2], "INBOX", "before", "alone")
-	p.expect("renamed@example.org", "INBOX", "before", "alone")
-	p.expect(u[5], "INBOX")
-	p.expect("new@example.org", "INBOX")
+		p.addUserThrough(old, admin.UserRequest{Address: "new@example.org", Hash: &hash})
+		p.WaitFor("mail is accepted", func() bool { return old.Send("new@example.org", "for the old side") == nil })
 
-	stopped, err := node.OpenStopped(t.Context(), r.OldData)
-	if err != nil {
-		t.Fatal(err)
-	}
-	found, err := stopped.FindAccount(t.Context(), fmt.Sprint("id:", r.Unowned[1].ID))
-	if err := errors.Join(err, stopped.Close()); err != nil || found.Current == nil {
-		t.Errorf("find the account without an owner in the old data: %+v, %v", found, err)
-	}
-	aside := old.Config
-	aside.Node.Data = r.OldData
-	if _, err := node.Start(t.Context(), aside); !errors.Is(err, covey.Denied) {
-		t.Errorf("start a node on the old data: %v, want a refusal", err)
-	}
+		survivor.Kill()
+		rollBack()
+		p.takeOver()
+		p.addUserThrough(survivor, admin.UserRequest{Address: "new@example.org", Hash: &hash}) // with the same ID
+		p.deleteForGood(u[1])
+		p.moveAway(survivor, u[2])
+		MustRun(t, survivor, ops.UserRename, admin.RenameRequest{Address: u[3], To: "renamed@example.org"})
+		MustRun(t, survivor, ops.UserRemove, admin.Name{Name: u[4]})
+		MustRun(t, survivor, ops.UserPurge, admin.Name{Name: u[5]})
+		p.addUserThrough(survivor, admin.UserRequest{Address: u[5], Hash: &hash})
 
-	// The command can be repeated before and after the new node has started.
-	p.deleteForGood(u[6])
-	for range 2 {
-		if r := p.rejoin(); r.Merged != 0 || len(r.Unowned) != 2 {
-			t.Errorf("report of a later run: %+v", r)
+		r := p.rejoin()
+		if r.Merged != 8 || len(r.Unowned) != 2 || r.Unowned[0].Address != u[5] || !r.Unowned[0].Purged ||
+			r.Unowned[1].Address != "new@example.org" || r.Unowned[1].Purged || r.Unowned[1].Messages != 1 {
+			t.Fatalf("report: %+v", r)
 		}
+		if len(r.Removed) != 1 || r.Removed[0].Address != u[4] {
+			t.Errorf("removed accounts in the report: %+v, want %s", r.Removed, u[4])
+		}
+		p.expect(u[0], "INBOX", "before", "alone")
+		p.expect(u[0], "Work/Plans", "large")
+		p.expect(u[0], "Archive")
+		list, err := p.session(survivor, u[0], "EXAMINE Work/Plans").IMAP("FETCH 1 (FLAGS INTERNALDATE RFC822.SIZE)")
+		for _, want := range []string{`\Flagged`, "urgent", "3-Feb-2020 04:05:06", fmt.Sprint(len(large))} {
+			if got := fmt.Sprint(list); err != nil || !strings.Contains(got, want) {
+				t.Errorf("the merged message lacks %s: %s, %v", want, got, err)
+			}
+		}
+		p.expect(u[1], "INBOX", "alone")
+		p.expect(u[2], "INBOX", "before", "alone")
+		p.expect("renamed@example.org", "INBOX", "before", "alone")
+		p.expect(u[5], "INBOX")
+		p.expect("new@example.org", "INBOX")
+
+		stopped, err := node.OpenStopped(t.Context(), r.OldData)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found, err := stopped.FindAccount(t.Context(), fmt.Sprint("id:", r.Unowned[1].ID))
+		if err := errors.Join(err, stopped.Close()); err != nil || found.Current == nil {
+			t.Errorf("find the account without an owner in the old data: %+v, %v", found, err)
+		}
+		aside := old.Config
+		aside.Node.Data = r.OldData
+		if _, err := node.Start(t.Context(), aside); !errors.Is(err, covey.Denied) {
+			t.Errorf("start a node on the old data: %v, want a refusal", err)
+		}
+
+		// The command can be repeated before and after the new node has started.
+		p.deleteForGood(u[6])
+		for range 2 {
+			if r := p.rejoin(); r.Merged != 0 || len(r.Unowned) != 2 {
+				t.Errorf("report of a later run: %+v", r)
+			}
+			old.Start()
+			paired(p.Cluster, survivor, old)
+			old.Stop()
+		}
+		p.expect(u[6], "INBOX")
+
+		// The earlier rejoin is not repeated once this node is the main node again.
 		old.Start()
 		paired(p.Cluster, survivor, old)
+		startSwitch(survivor, old)
+		awaitSwitched(p.Cluster, old, survivor)
 		old.Stop()
-	}
-	p.expect(u[6], "INBOX")
-
-	// The earlier rejoin is not repeated once this node is the main node again.
-	old.Start()
-	paired(p.Cluster, survivor, old)
-	startSwitch(survivor, old)
-	awaitSwitched(p.Cluster, old, survivor)
-	old.Stop()
-	if _, err := node.Rejoin(t.Context(), old.Config, node.RejoinOptions{}); err == nil || !strings.Contains(err.Error(), "this node is the main node") {
-		t.Errorf("rejoin the current main node: %v", err)
-	}
+		if _, err := node.Rejoin(t.Context(), old.Config, node.RejoinOptions{}); err == nil || !strings.Contains(err.Error(), "this node is the main node") {
+			t.Errorf("rejoin the current main node: %v", err)
+		}
+	})
 }
 
 func (p splitPair) mail(n *Node) *transfer.Client {

@@ -19,6 +19,7 @@ import (
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -149,38 +150,40 @@ func TestTakeoverKeepsAcknowledgedMail(t *testing.T) {
 // main node then refuses to start.
 func TestTakeoverOnStoppedStandby(t *testing.T) {
 	beside(t)
-	c := Started(t, 2, Options{Shards: 2})
-	main, standby := c.nodes[0], c.nodes[1]
-	sendToAll(main, "before")
-	paired(c, main, standby)
-	awaitStoredInSync(standby)
-	standby.Kill()
-	killed := time.Now()
-	main.Kill()
-
-	plan, err := node.Recover(t.Context(), standby.Config, admin.RecoverRequest{Takeover: true})
-	if err != nil || plan.Started {
-		t.Fatalf("plan: %+v, %v", plan, err)
-	}
-	// On a busy machine, the standby may have fallen behind again.
-	if p := plan.Takeover; p.LastHeard.IsZero() || p.LastHeard.After(killed) || p.InSync == !p.OutOfSyncSince.IsZero() {
-		t.Errorf("last contact: %+v", p)
-	}
-	if _, err := node.Recover(t.Context(), standby.Config, admin.RecoverRequest{Takeover: true, Survivors: plan.Survivors}); err != nil {
-		t.Fatal(err)
-	}
-	standby.Start()
-	for _, user := range Users() {
-		c.WaitFor(user+" has the message", func() bool { return times(t, standby, user, "before") == 1 })
-	}
-
-	main.StandbyTimeout = waitTimeout
-	for _, when := range []string{"with the standby running", "with the standby stopped"} {
-		if err := main.TryStart(t.Context()); err == nil || !strings.Contains(err.Error(), "covey cluster rejoin") {
-			t.Errorf("start of the old main node %s: %v", when, err)
-		}
+	simtime.Test(t, func(t *testing.T) {
+		c := Started(t, 2, Options{Shards: 2})
+		main, standby := c.nodes[0], c.nodes[1]
+		sendToAll(main, "before")
+		paired(c, main, standby)
+		awaitStoredInSync(standby)
 		standby.Kill()
-	}
+		killed := time.Now()
+		main.Kill()
+
+		plan, err := node.Recover(t.Context(), standby.Config, admin.RecoverRequest{Takeover: true})
+		if err != nil || plan.Started {
+			t.Fatalf("plan: %+v, %v", plan, err)
+		}
+		// On a busy machine, the standby may have fallen behind again.
+		if p := plan.Takeover; p.LastHeard.IsZero() || p.LastHeard.After(killed) || p.InSync == !p.OutOfSyncSince.IsZero() {
+			t.Errorf("last contact: %+v", p)
+		}
+		if _, err := node.Recover(t.Context(), standby.Config, admin.RecoverRequest{Takeover: true, Survivors: plan.Survivors}); err != nil {
+			t.Fatal(err)
+		}
+		standby.Start()
+		for _, user := range Users() {
+			c.WaitFor(user+" has the message", func() bool { return times(t, standby, user, "before") == 1 })
+		}
+
+		main.StandbyTimeout = waitTimeout
+		for _, when := range []string{"with the standby running", "with the standby stopped"} {
+			if err := main.TryStart(t.Context()); err == nil || !strings.Contains(err.Error(), "covey cluster rejoin") {
+				t.Errorf("start of the old main node %s: %v", when, err)
+			}
+			standby.Kill()
+		}
+	})
 }
 
 func TestCutOffMainNodeStopsAfterTakeover(t *testing.T) {

@@ -194,6 +194,7 @@ func (n *Node) newReplier() {
 		Language: func(ctx context.Context, a directory.Account) *i18n.Language {
 			return account.NoticeLanguage(ctx, e.directory, e.mailboxes, a)
 		},
+		Concurrent: true,
 	})
 	n.metrics.MustRegister(n.replier.Collectors()...)
 }

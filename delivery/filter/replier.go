@@ -47,7 +47,6 @@ type Directory interface {
 }
 
 // ReplierConfig holds the dependencies of a Replier. The first five fields are required.
-// They are used concurrently for different accounts.
 type ReplierConfig struct {
 	Local     func(covey.ShardID) (storage.Reader, error) // returns this node's replica of a shard
 	Mailboxes *mailbox.Service
@@ -67,6 +66,10 @@ type ReplierConfig struct {
 
 	// Language returns the language of notices to an account. If it is nil, they are in English.
 	Language func(context.Context, directory.Account) *i18n.Language
+
+	// Concurrent serves several accounts at the same time, so that a slow one holds up no other. The
+	// dependencies must then be safe for concurrent use.
+	Concurrent bool
 }
 
 // A Replier sends the pending vacation replies and notices of the shards that this node leads.
@@ -127,7 +130,7 @@ func (p *Replier) Run(ctx context.Context, tick <-chan time.Time) {
 
 func (p *Replier) walkConfig() walk.Config {
 	return walk.Config{
-		Led: p.startPass, Find: p.owed.Find, Work: p.work, Timeout: accountTimeout, Now: p.cfg.Now,
+		Led: p.startPass, Find: p.owed.Find, Work: p.work, Timeout: accountTimeout, Now: p.cfg.Now, Serial: !p.cfg.Concurrent,
 		Backoff: func(k walk.Key, err error, _ int) time.Duration {
 			p.cfg.Logger.Warn("vacation replies delayed", "shard", uint32(k.Shard), "account", uint64(k.Account), "err", err)
 			return retryDelay

@@ -64,6 +64,8 @@ type Config struct {
 	Backoff func(k Key, err error, n int) time.Duration
 
 	Delayed func(accounts int) // optional; receives the number of accounts being retried after each pass
+
+	Serial bool // no two of these functions or Attempts run at the same time
 }
 
 // A Loop schedules the attempts of one worker. It is not safe for concurrent use.
@@ -119,6 +121,9 @@ func (l *Loop) Run(ctx context.Context, tick <-chan time.Time) {
 			l.finish(ctx, r)
 		}
 		l.start(ctx)
+		if l.cfg.Serial {
+			l.drain(ctx)
+		}
 	}
 	l.drain(ctx)
 }
@@ -203,7 +208,11 @@ func (l *Loop) scan(id covey.ShardID, s *shard) error {
 }
 
 func (l *Loop) start(ctx context.Context) {
-	for len(l.running) < maxRunning && ctx.Err() == nil {
+	limit := maxRunning
+	if l.cfg.Serial {
+		limit = 1
+	}
+	for len(l.running) < limit && ctx.Err() == nil {
 		q := l.nextQueue()
 		if q == nil {
 			return

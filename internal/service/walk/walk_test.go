@@ -277,3 +277,24 @@ func TestPassesAreRecorded(t *testing.T) {
 		expect(12, 5)
 	})
 }
+
+func TestSerialLoopDoesOneThingAtATime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := &worker{t: t, pending: map[Key]Attempt{}, pageSize: 10}
+		w.add(1, 1, 3, hang)
+		passes := 0
+		loop := New(Config{
+			Find: w.find, Work: w.work, Timeout: testTimeout, Now: time.Now, Serial: true,
+			Backoff: func(Key, error, int) time.Duration { return time.Hour },
+			Led: func() []covey.ShardID {
+				w.locked(func() { passes++ })
+				return []covey.ShardID{1}
+			},
+		})
+		go loop.Run(t.Context(), time.Tick(time.Second))
+		w.after(time.Second, &w.running, 1)
+		w.after(2*testTimeout, &w.attempts, 3)
+		w.after(0, &passes, 1)
+	})
+}

@@ -46,7 +46,7 @@ func (n *Node) jobsAt(s stage) []jobSpec {
 			{"meeting-receiving", shardLeaders, every(repliesInterval, n.meetingReceiver.Run)},
 			{"snoozes", shardLeaders, loop("every 1s", n.newWaker().run)},
 			{"quota-warnings", shardLeaders, loop("every 1s", e.warner.Run)},
-			{"junk-expiry", shardLeaders, loop("every 1h", n.runJunkExpiry)},
+			{"junk-expiry", shardLeaders, loop("every 1m, and each shard every 1h", n.runJunkExpiry)},
 			{"retention", shardLeaders, every(min(time.Duration(c.Limits.CompactEvery), maxPurgeInterval), n.newPurger().Run)},
 			{"threading", shardLeaders, every(describeInterval, n.describer.Run)},
 			{"text-index", everyNode, loop("on demand", e.mailboxes.RunIndexer)},

@@ -8,7 +8,6 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/delivery/filter"
 	"github.com/covey-mail/covey/inbound"
-	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/junk"
@@ -54,13 +53,17 @@ func (n *Node) userWrote(ctx context.Context, m delivery.Sent) {
 // intervals, so that frequent restarts do not prevent it.
 func (n *Node) runJunkExpiry(ctx context.Context) {
 	last := map[covey.ShardID]time.Time{}
-	for range ctxtime.Every(ctx, time.Minute) {
+	results := map[covey.ShardID]error{}
+	for range job.Every(ctx, time.Minute) {
 		for _, id := range n.ledShards() {
 			if time.Since(last[id]) < junk.ExpiryInterval {
+				job.Fail(ctx, results[id]) // otherwise the job would look healthy until the retry
 				continue
 			}
 			last[id] = time.Now()
-			err := job.Try(ctx, func(ctx context.Context) error { return n.engine.junk.Expire(ctx, id) })
+			err := n.engine.junk.Expire(ctx, id)
+			results[id] = err
+			job.Fail(ctx, err)
 			if err != nil && ctx.Err() == nil {
 				n.log.Warn("cannot expire messages in Junk; will retry", "shard", uint32(id), "err", err)
 			}

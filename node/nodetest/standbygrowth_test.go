@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
-	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -24,25 +23,24 @@ func absentStandby(c *Cluster, main *Node, shards int) *admin.Standby {
 	return status.Peers[i].Standby
 }
 
+// This test needs real time, because a node that adds shards holds a mutex while it waits for Raft.
 func TestShardsAddedWhileStandbyIsDown(t *testing.T) {
 	beside(t)
-	simtime.Test(t, func(t *testing.T) {
-		c := Started(t, 2, Options{Shards: 2})
-		main, standby := c.Nodes()[0], c.Nodes()[1]
-		paired(c, main, standby)
-		standby.Kill()
-		MustRun(t, main, ops.ClusterSet, admin.Settings{Shards: new(4)})
-		if got := absentStandby(c, main, 4).Incomplete; got != 2 {
-			t.Errorf("got %d incomplete shards, want the 2 new ones", got)
-		}
+	c := Started(t, 2, Options{Shards: 2})
+	main, standby := c.Nodes()[0], c.Nodes()[1]
+	paired(c, main, standby)
+	standby.Kill()
+	MustRun(t, main, ops.ClusterSet, admin.Settings{Shards: new(4)})
+	if got := absentStandby(c, main, 4).Incomplete; got != 2 {
+		t.Errorf("got %d incomplete shards, want the 2 new ones", got)
+	}
 
-		standby.Start()
-		paired(c, main, standby)
-		standby.Kill()
-		main.Kill()
-		main.Start()
-		if got := absentStandby(c, main, 4).Incomplete; got != 0 {
-			t.Errorf("got %d incomplete shards after the main node restarted, want 0", got)
-		}
-	})
+	standby.Start()
+	paired(c, main, standby)
+	standby.Kill()
+	main.Kill()
+	main.Start()
+	if got := absentStandby(c, main, 4).Incomplete; got != 0 {
+		t.Errorf("got %d incomplete shards after the main node restarted, want 0", got)
+	}
 }

@@ -105,9 +105,9 @@ const (
 )
 
 // Insist proposes an idempotent command (such as Deliver or Chunk) and retries until the outcome is
-// definite. After 60 seconds it returns covey.Unknown. covey.Unavailable stops the retries
-// immediately, and is reported as covey.Unknown if an earlier attempt may still be applied. If the
-// shard is overloaded, the command first waits in a queue; see gate.
+// definite. After 60 seconds it returns covey.Unknown. covey.Unavailable and covey.DiskFull stop the
+// retries immediately, and are reported as covey.Unknown if an earlier attempt may still be applied.
+// If the shard is overloaded, the command first waits in a queue; see gate.
 func (s *Service) Insist(ctx context.Context, id covey.ShardID, cmd storage.Command) (*storage.Result, error) {
 	return s.InsistRevised(ctx, id, cmd, nil)
 }
@@ -123,7 +123,8 @@ func (s *Service) insist(ctx context.Context, p proposal) (*storage.Result, erro
 	for deadline, timeout := time.Now().Add(totalTimeout), attemptTimeout; ; timeout *= 2 {
 		res, err := s.attempt(ctx, p, deadline, timeout)
 		if err == nil || !errors.Is(err, covey.Unknown) || ctx.Err() != nil || time.Until(deadline) <= 0 {
-			if unknown && errors.Is(err, covey.Unavailable) {
+			rejected := errors.Is(err, covey.Unavailable) || errors.Is(err, covey.DiskFull)
+			if unknown && rejected {
 				// This attempt was not applied, but an earlier one still may be.
 				err = covey.Errorf(covey.Unknown, "after an unknown outcome: %w", err)
 			}

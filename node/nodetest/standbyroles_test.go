@@ -102,6 +102,13 @@ func TestThirdNodeJoinsWhileStandbyIsDead(t *testing.T) {
 	paired(c, main, standby)
 	standby.Kill()
 	load := c.Load(main)
+	// Until then, the standby can be promoted together with the third node.
+	c.WaitFor("every group has noticed the failure", func() bool {
+		responds := func(r admin.Replica) bool { return r.Node == standby.Name() && !r.Silent }
+		return !slices.ContainsFunc(main.Status().Shards, func(sh admin.Shard) bool {
+			return slices.ContainsFunc(sh.Replicas, responds)
+		})
+	})
 	third := c.Node()
 	third.Start()
 	awaitRoles(c, []*Node{main, third}, standby)

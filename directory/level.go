@@ -130,3 +130,7 @@ const LevelScheduling = feature.LevelScheduling
 
 // LevelRooms adds rooms, default reminders, and calendars that are shared with all colleagues.
 const LevelRooms = feature.LevelRooms
+
+// LevelFinalize adds the finalization of upgrades, after which older versions reject the data (directory
+// command version 21 and database format 15). Reaching it removes secrets from the stored audit log.
+const LevelFinalize = feature.LevelFinalize

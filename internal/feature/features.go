@@ -124,4 +124,8 @@ var (
 	Rooms           = Feature{level: LevelRooms, name: "rooms"}
 	OfficeCalendars = Feature{level: LevelRooms, name: "calendars shared with all colleagues"}
 	Reminders       = Feature{level: LevelRooms, name: "default reminders"}
+
+	Finalization   = Feature{level: LevelFinalize, name: "the formats of a finalized upgrade"}
+	RedactedAudit  = Feature{level: LevelFinalize, name: "the removal of secrets from the audit log"}
+	ContentDigests = Feature{level: LevelFinalize, name: "the comparison of contents"}
 )

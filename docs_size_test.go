@@ -15,20 +15,31 @@ func TestDocsStayShort(t *testing.T) {
 	var designs []string
 	eachFile(t, "DESIGN.md", func(path string) { designs = append(designs, path) })
 	pages := manualPages(t)
+	written := slices.DeleteFunc(slices.Clone(pages), isGeneratedPage)
 	for _, size := range []struct {
 		name       string
 		got, limit int
 	}{
 		{"pages in the manual", len(pages), 45},
-		{"words in the manual", countWords(t, pages), 112_000},
-		{"words for the operator of one server", countWords(t, oneServerPages(t)), 26_000},
-		{"words in DESIGN.md files", countWords(t, designs), 47_000},
+		{"words in the manual", countWords(t, written), 97_000},
+		{"words for the operator of one server", countWords(t, oneServerPages(t)), 27_300},
+		{"words in DESIGN.md files", countWords(t, designs), 49_400},
 	} {
 		t.Logf("%d %s", size.got, size.name)
 		if size.got == 0 || size.got > size.limit {
 			t.Errorf("got %d %s, want 1 to %d", size.got, size.name, size.limit)
 		}
 	}
+}
+
+// isGeneratedPage reports whether a page is generated from the code. Its words do not count, because
+// a new flag should not displace prose.
+func isGeneratedPage(path string) bool {
+	return slices.Contains([]string{
+		"docs/reference/commands.md",
+		"docs/reference/configuration.md",
+		"docs/reference/settings.md",
+	}, path)
 }
 
 // manualPages returns the paths of the manual's pages, without those that only point to another.

@@ -55,7 +55,7 @@ check: apidiff
 	$(RECORD) go test -count=1 .
 
 # Fails if the Go API is incompatible with that of the last release.
-RELEASED ?= 3bd9d02
+RELEASED ?= ea13223a
 apidiff:
 	.ci/apidiff $(RELEASED)
 

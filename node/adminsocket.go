@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -46,7 +45,7 @@ func (n *Node) startAdmin(context.Context) error {
 		Keys: n.keys, Accounts: n.accounts, SSO: n.sso, Backups: n.backups, Sources: n.sourceAddrs, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
 		ACME: n.acme, Certificates: n.certificates, Endpoint: n.endpoint, Compaction: n.compactionTarget(),
 		Version: n.cfg.Version, Hostname: n.cfg.Node.Hostname, Started: n.started, Load: n.load, DiskUsage: n.diskUsage,
-		Full: n.disk.fullSince, Listening: n.listening, Ready: n.readyErr, Check: n.check, Recover: n.agent.Recover, Logger: n.cfg.Logger,
+		Full: n.disk.fullSince, Listening: func() []admin.Listen { return adminListeners(n.Listening()) }, Ready: n.readyErr, Check: n.check, Recover: n.agent.Recover, Logger: n.cfg.Logger,
 	})
 	n.startedControl.Store(n.control)
 	n.serveRejoin()
@@ -57,11 +56,7 @@ func (n *Node) startAdmin(context.Context) error {
 	n.runSetup = func(ctx context.Context) { firstSetup.Run(ctx, applier) }
 	n.loadNames()
 	n.startJobs(afterControl)
-	l, err := listenPrivate(n.dataDir.Dir, admin.SocketName)
-	if err != nil {
-		return fmt.Errorf("open admin socket: %w", err)
-	}
-	n.servers.admin = serveHTTP(l, applier.Handler(n.control.Handler()), n.servers.log.With("component", "node"))
+	n.startup.admin.Store(new(applier.Handler(n.control.Handler())))
 	return nil
 }
 
@@ -115,10 +110,10 @@ func (s *privateSocket) Close() error {
 	return errors.Join(err, s.Listener.Close())
 }
 
-// listening converts the result of Node.Listening for the admin socket.
-func (n *Node) listening() []admin.Listen {
+// adminListeners converts the result of Node.Listening for the admin socket.
+func adminListeners(listening []Listening) []admin.Listen {
 	list := []admin.Listen{}
-	for _, l := range n.Listening() {
+	for _, l := range listening {
 		list = append(list, admin.Listen{Service: l.Service, Address: l.Address})
 	}
 	return list

@@ -91,7 +91,7 @@ const drainTimeout = 15 * time.Second
 //  2. Allocate the disk reserve, or release it on a full disk so that startup has space.
 //  3. Increment the boot counter, so that delivery IDs never repeat.
 //  4. Open the peer port, so that nodes waiting for each other can make contact, and the metrics
-//     listeners, so that probes can tell what this node waits for.
+//     listeners and admin socket, so that probes and commands can tell what this node waits for.
 //  5. On a new node, form or join a cluster. All later steps require a cluster.
 //  6. Open the log, which is the source of truth.
 //  7. Open the state machines and replay the log entries that they lack. Compare this node's
@@ -100,7 +100,7 @@ const drainTimeout = 15 * time.Second
 //     account directory to become available. Nothing can be acknowledged before that.
 //  9. Start gossip, using the addresses in the directory.
 //  10. Start the services, which submit commands to the Raft groups.
-//  11. Open the admin socket, so that an operator can inspect a node that is still waiting.
+//  11. Accept admin operations, so that an operator can inspect a node that is still waiting.
 //  12. Open the client listeners, now that requests can be served.
 //  13. Start cluster management (cluster.Member), which uses the protocol servers to end sessions.
 //  14. Renew UIDVALIDITY if that was requested. Until then the shards admit no sessions or mail.
@@ -120,13 +120,15 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 		charted: prometheus.NewRegistry(), conns: serve.NewMetrics(), table: route.NewTable(), led: make(map[covey.ShardID]bool),
 	}
 	n.cfg.Limits.SegmentSize = cmp.Or(sys.SegmentSize, cfg.Limits.SegmentSize)
+	n.startup.progress = sys.Progress
 	n.work, n.cancelWork = context.WithCancel(context.Background())
 	n.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), machineInfo(), &n.jobs)
 	n.memory = newBudgets(cfg.Limits.MemoryLimit())
 	n.warnIfAboveCgroup()
 	n.metrics.MustRegister(n.memory.collectors()...)
 	for _, step := range []func(context.Context) error{
-		n.openDataDir, n.loadRecovery, n.checkNotRolledBack, n.openLinks, n.openMetrics, n.checkMembership, n.enterCluster,
+		n.startup.announce("opening the data directory"), n.openDataDir, n.loadRecovery, n.checkNotRolledBack, n.openLinks, n.openStatusListeners,
+		n.startup.announce("looking for its cluster"), n.checkMembership, n.enterCluster,
 		n.startup.announce("waiting for the other survivors of a recovery"), n.awaitSurvivors,
 		n.startup.announce("opening the log and the databases"), n.openEngine,
 		n.startup.announce("comparing its history with the other nodes'"), n.checkHistory, n.watchMembership,

@@ -120,7 +120,7 @@ func (n *Node) openListeners() ([]openListener, error) {
 	for _, s := range n.cfg.Listen.services() {
 		listenAt := listen
 		switch s.name {
-		case "metrics": // see openMetrics
+		case "metrics": // see openStatusListeners
 			continue
 		case "lmtp":
 			listenAt = listenLMTP

@@ -43,6 +43,10 @@ type System struct {
 	// SegmentSize replaces [limits] segment_size, and may be as small as 4 KiB, so that a test can
 	// have as many segments as a large node.
 	SegmentSize int64
+
+	// Progress is called whenever a starting node begins another step, or has another reason to wait.
+	// The text is for display. It may be nil.
+	Progress func(step string)
 }
 
 func (sys System) withDefaults() System {

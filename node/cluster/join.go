@@ -57,6 +57,9 @@ func (l *Links) enter(ctx context.Context) error {
 		if done || err != nil {
 			return err
 		}
+		if len(waiting) == 0 {
+			waiting = []string{"[cluster] join leads only to this node (" + strings.Join(l.joinAddrs(), ", ") + ")"}
+		}
 		l.reportWaiting("waiting for other nodes: " + strings.Join(waiting, "; "))
 		if time.Since(lastLogged) >= logInterval {
 			lastLogged = time.Now()

@@ -17,7 +17,7 @@ import (
 )
 
 // packagedConfig is the packages' reference copy of the configuration file that they install.
-const packagedConfig = "/usr/share/doc/covey/covey.toml"
+const packagedConfig = "/usr/share/covey/covey.toml"
 
 const newConfigHeading = `# Configuration of one Covey node, written by covey init. Keys that are not listed
 # have their default values; see docs/reference/configuration.md.
@@ -47,16 +47,25 @@ func openConfigEditor(path string) (*configEditor, error) {
 	return &configEditor{path: path, exists: true, old: string(b), text: strings.TrimPrefix(string(b), "\ufeff")}, nil
 }
 
-// isPackaged reports whether the file is still as a package installed it.
+// isPackaged reports whether the file still has the settings that a package installed. An upgrade
+// keeps the file, so its comments may be those of an older version.
 func (f *configEditor) isPackaged() bool {
 	b, err := durable.ReadFile(durable.OS(), packagedConfig, maxConfig)
-	return err == nil && string(b) == f.old
+	return err == nil && sameSettings(string(b), f.old)
+}
+
+// A document is a parsed configuration file: values by table and key.
+type document map[string]map[string]any
+
+func sameSettings(a, b string) bool {
+	var docA, docB document
+	err := errors.Join(toml.Unmarshal([]byte(a), &docA), toml.Unmarshal([]byte(b), &docB))
+	return err == nil && reflect.DeepEqual(docA, docB)
 }
 
 // set applies settings. Editing by line cannot handle every TOML layout, so each result is parsed
 // and compared with what it should mean.
 func (f *configEditor) set(list []setting) error {
-	type document map[string]map[string]any
 	for _, s := range list {
 		want, got, one := document{}, document{}, document{}
 		if err := errors.Join(toml.Unmarshal([]byte(f.text), &want), toml.Unmarshal([]byte(s.table+"."+s.line()), &one)); err != nil {

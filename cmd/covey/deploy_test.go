@@ -34,7 +34,7 @@ func TestPurgeKeepsTheClusterSecret(t *testing.T) {
 	if err := os.MkdirAll(etc, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"covey.toml", "cluster.secret"} {
+	for _, name := range []string{"covey.toml", "covey.toml" + initRecordSuffix, "cluster.secret"} {
 		if err := os.WriteFile(filepath.Join(etc, name), []byte("x"), 0o600); err != nil {
 			t.Fatal(err)
 		}

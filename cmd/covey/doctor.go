@@ -32,7 +32,7 @@ func (c *doctorCmd) Run(ctx context.Context, io stdio) error {
 	if src, ok := checkConfig(d, c.source()); ok {
 		client := admin.NewClient(d.Host.Data)
 		client.Start, client.Runs = src.startHint(d.Host.Data), d.Host.Runs
-		client.Refusal = func() error { return node.StartRefusal(d.Host.Data) }
+		client.Refusal = func() error { return src.startRefusal(d.Host.Data) }
 		defer client.Close()
 		checkNode(ctx, d, client)
 		d.CheckDNS(ctx, client, c.domains(ctx, d, client))

@@ -133,6 +133,9 @@ func (c *initCmd) Run(ctx context.Context, io stdio) error {
 		if err := c.populate(ctx, io, cfg, password, &r); err != nil {
 			return fmt.Errorf("%s is written, but the setup is incomplete: %w; fix this and run covey init again", file.path, err)
 		}
+		if err := recordInit(file.path, r.Data); err != nil { // the configuration may be read-only
+			io.warn("cannot record the setup, so Covey will not notice if its data directory is missing: %v", err)
+		}
 	}
 	if c.JSON {
 		return io.json(r)

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -109,7 +110,8 @@ func run(ctx context.Context, args []string, io stdio) int {
 	if len(args) > 1 && args[0] == "bench" && args[1] == paper.PartCommand {
 		return paperPart(ctx, args[2:], io)
 	}
-	io.out, io.err = printer{w: io.out}, printer{w: io.err}
+	io.out = printer{w: io.out}
+	io.err = printer{w: io.err, journal: isJournal(io.err, io.env)}
 	args, help := helpRequest(args)
 	args = joinNegative(flagsLast(args))
 	for _, w := range unknownVariables(io.env) {
@@ -129,7 +131,9 @@ func run(ctx context.Context, args []string, io stdio) int {
 		return exit
 	}
 	if err != nil {
-		printParseError(io.err, err, args)
+		var text bytes.Buffer
+		printParseError(&text, err, args)
+		_, _ = writeAtLevel(io.err, slog.LevelError, text.Bytes())
 		return 2
 	}
 	if command, ok := kctx.Selected().Target.Addr().Interface().(environSetter); ok {
@@ -138,11 +142,11 @@ func run(ctx context.Context, args []string, io stdio) int {
 	ensureTempDir(kctx.Selected(), io.env)
 	err = kctx.Run()
 	if errors.As(err, new(usageError)) {
-		fmt.Fprintf(io.err, "covey: %v\nSee: covey help%s\n", err, commandOf(&kong.ParseError{Context: kctx}))
+		io.report(slog.LevelError, "%v\nSee: covey help%s", err, commandOf(&kong.ParseError{Context: kctx}))
 		return 2
 	}
 	if err != nil {
-		fmt.Fprintf(io.err, "covey: %s\n", errorAdvice(kctx.Selected(), interrupted(ctx, err)))
+		io.report(slog.LevelError, "%s", errorAdvice(kctx.Selected(), interrupted(ctx, err)))
 		return 1
 	}
 	return 0
@@ -232,6 +236,9 @@ func logger(w io.Writer, debug bool) *slog.Logger {
 	if debug {
 		level = slog.LevelDebug
 	}
+	if p, ok := w.(printer); ok && p.journal {
+		w = journalLog{p}
+	}
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
 }
 
@@ -270,7 +277,7 @@ func (f dataFlags) client() (*admin.Client, error) {
 	c := admin.NewClient(dir)
 	c.Start = f.source().startHint(dir)
 	c.Runs = func() bool { return node.Runs(dir) }
-	c.Refusal = func() error { return node.StartRefusal(dir) }
+	c.Refusal = func() error { return f.source().startRefusal(dir) }
 	return c, nil
 }
 

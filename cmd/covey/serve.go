@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
+	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -63,11 +64,24 @@ func (c *serveCmd) Run(ctx context.Context, io stdio) error {
 	return c.runWith(ctx, io, func(*node.Config) {})
 }
 
-func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Config)) error {
+func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Config)) (err error) {
+	// A SIGHUP during startup waits in the channel, because the node may have read the old files.
+	reload := make(chan os.Signal, 1)
+	signal.Notify(reload, syscall.SIGHUP)
+	defer signal.Stop(reload)
+	notify := newNotifier(io.env.get("NOTIFY_SOCKET"))
+	defer func() {
+		if err != nil {
+			notify.status("Failed: " + err.Error())
+		}
+	}()
 	src := configSource{file: c.Config, data: c.Data, offset: c.PortOffset, flags: c.flags(), getenv: io.env.lookup, standard: standardPaths()}
 	var explicit fileConfig
 	cfg, err := src.loadInto(&explicit)
 	if err != nil {
+		return err
+	}
+	if err := src.checkDataPresent(cfg); err != nil {
 		return err
 	}
 	cfg.MayRehearse = c.PortOffset != 0 && !explicit.set["node.drop"]
@@ -94,7 +108,7 @@ func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Conf
 			log.Warn("cannot restore the owner of files that root created in the data directory", "err", err)
 		}
 	}()
-	n, err := startServing(ctx, cfg)
+	n, err := startServing(ctx, cfg, notify)
 	if isNew && err != nil && hasNode(cfg.Node.Data) { // the node was created, even though it did not start
 		fmt.Fprintln(io.err, newNodeNotice(cfg))
 		c.recordStart(src, cfg, isNew)
@@ -117,7 +131,7 @@ func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Conf
 		fmt.Fprintf(io.out, "listening %s %s\n", l.Service, l.Address)
 	}
 	fmt.Fprintln(io.out, "ready")
-	notify(io.env, "READY=1")
+	notify("READY=1")
 	if isNew {
 		fmt.Fprintln(io.err, newNodeNotice(cfg)+nextSteps(src, cfg))
 	} else if notJoined(ctx, cfg) {
@@ -127,16 +141,19 @@ func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Conf
 	if isNew && len(cfg.Cluster.Join) > 0 {
 		dataFlags{Data: cfg.Node.Data, env: io.env}.warnOfMissingJoin(ctx, io)
 	}
-	return keepRunning(ctx, n, cfg, io.env)
+	return keepRunning(ctx, n, cfg, notify, reload)
 }
 
 // testSegmentVariable sets the size of log segments in bytes, ignoring the minimum of [limits]
 // segment_size. It is only for tests, which use it to get many segments from little mail.
 const testSegmentVariable = "COVEY_TEST_SEGMENT_SIZE"
 
-// startServing starts the node of covey serve.
-func startServing(ctx context.Context, cfg node.Config) (_ *node.Node, err error) {
-	var sys node.System
+// startServing starts the node of covey serve, and reports its progress.
+func startServing(ctx context.Context, cfg node.Config, notify notifier) (_ *node.Node, err error) {
+	stopExtending := notify.extendStart(ctx)
+	defer stopExtending()
+	defer notify.status("")
+	sys := node.System{Progress: func(step string) { notify.status("Starting: " + step) }}
 	if text := cfg.Getenv(testSegmentVariable); text != "" {
 		if sys.SegmentSize, err = strconv.ParseInt(text, 10, 64); err != nil {
 			return nil, fmt.Errorf("%s is %q: expected a number of bytes", testSegmentVariable, text)
@@ -147,20 +164,27 @@ func startServing(ctx context.Context, cfg node.Config) (_ *node.Node, err error
 }
 
 // keepRunning waits until ctx is canceled or the node fails, and stops the node. It restarts the node
-// when a recovery requires that.
-func keepRunning(ctx context.Context, n *node.Node, cfg node.Config, env environ) error {
+// when a recovery requires that, and reloads its certificates on a signal.
+func keepRunning(ctx context.Context, n *node.Node, cfg node.Config, notify notifier, reload <-chan os.Signal) error {
 	for {
 		select {
 		case <-ctx.Done():
-			notify(env, "STOPPING=1")
+			notify("STOPPING=1")
 		case <-n.Failed():
+		case <-reload:
+			if err := n.ReloadCertificates(); err != nil {
+				cfg.Logger.Warn("cannot reload a certificate; keeping the old one", "err", err)
+			} else {
+				cfg.Logger.Info("reloaded the certificates; changes to the configuration need a restart")
+			}
+			continue
 		}
 		n.PinPorts(&cfg.Listen)
 		err := n.Stop()
 		if !errors.Is(err, node.ErrRestart) {
 			return err
 		}
-		if n, err = startServing(ctx, cfg); err != nil {
+		if n, err = startServing(ctx, cfg, notify); err != nil {
 			if ctx.Err() != nil { // the next start continues the recovery
 				return nil
 			}
@@ -180,22 +204,4 @@ func openFiles() int {
 		lim = raised
 	}
 	return int(min(lim.Cur, math.MaxInt32))
-}
-
-// notify reports the service state to systemd, if systemd started the process (sd_notify(3)).
-// Errors are ignored.
-func notify(env environ, state string) {
-	path := env.get("NOTIFY_SOCKET")
-	if path == "" {
-		return
-	}
-	if strings.HasPrefix(path, "@") {
-		path = "\x00" + path[1:]
-	}
-	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
-	if err != nil {
-		return
-	}
-	defer conn.Close()
-	_, _ = conn.Write([]byte(state))
 }

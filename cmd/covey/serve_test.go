@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,7 +9,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/alecthomas/kong"
 	"github.com/emersion/go-sasl"
@@ -49,12 +47,7 @@ func TestServeSaysWhereAndWhen(t *testing.T) {
 	setenv(t, "COVEY_CLUSTER_SHARDS", "2")
 	setenv(t, "COVEY_NODE_HOSTNAME", "mail.example.org")
 	setenv(t, "COVEY_LIMITS_DISK_RESERVE", "1048576")
-	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(dir, "notify"), Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer socket.Close()
-	setenv(t, "NOTIFY_SOCKET", socket.LocalAddr().String())
+	systemd := notifications(t)
 
 	out, _, end := inBackground(t, "serve", "--data", dir)
 	out.await(t, "ready\n")
@@ -67,16 +60,8 @@ func TestServeSaysWhereAndWhen(t *testing.T) {
 	if code := end(); code != 0 {
 		t.Errorf("status %d after a signal, want 0", code)
 	}
-	for _, want := range []string{"READY=1", "STOPPING=1"} {
-		if err := socket.SetReadDeadline(time.Now().Add(servertest.Timeout)); err != nil {
-			t.Fatal(err)
-		}
-		buf := make([]byte, 100)
-		n, err := socket.Read(buf)
-		if err != nil || string(buf[:n]) != want {
-			t.Errorf("service manager heard %q, %v; want %q", buf[:n], err, want)
-		}
-	}
+	systemd.await(t, "STATUS=\n")
+	systemd.await(t, "READY=1\nSTOPPING=1\n")
 }
 
 // A node that waits for others may be told to stop, as any may.

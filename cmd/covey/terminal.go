@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
@@ -22,6 +23,7 @@ import (
 type printer struct {
 	w        io.Writer
 	onClosed func() // called when the reader has gone away; may be nil
+	journal  bool   // w is connected to journald
 }
 
 func (p printer) Write(b []byte) (int, error) {
@@ -102,7 +104,12 @@ func (s stdio) redraw(text string) {
 
 // warn prints a warning to standard error.
 func (s stdio) warn(format string, args ...any) {
-	fmt.Fprintf(s.err, "covey: "+format+"\n", args...)
+	s.report(slog.LevelWarn, format, args...)
+}
+
+// report prints a message to standard error. Only the journal shows the level.
+func (s stdio) report(level slog.Level, format string, args ...any) {
+	_, _ = writeAtLevel(s.err, level, fmt.Appendf(nil, "covey: "+format+"\n", args...))
 }
 
 // isTerminal reports whether w is a terminal, where a progress line can be redrawn.

@@ -16,7 +16,10 @@ contents:
   - {src: covey, dst: /usr/bin/covey, file_info: {mode: 0755}}
   - {src: covey-deliver, dst: /usr/bin/covey-deliver, file_info: {mode: 0755}}
   - {src: covey.service, dst: /usr/lib/systemd/system/covey.service, file_info: {mode: 0644}}
-  - {src: covey.toml, dst: /etc/covey/covey.toml, type: config|noreplace, file_info: {mode: 0644}}
+  # In the .deb, postinstall creates the configuration. It copies the sample from outside
+  # /usr/share/doc, which minimal systems leave out.
+  - {src: covey.toml, dst: /usr/share/covey/covey.toml, file_info: {mode: 0644}}
+  - {src: covey.toml, dst: /etc/covey/covey.toml, type: config|noreplace, packager: rpm, file_info: {mode: 0644}}
   - {src: covey.toml, dst: /usr/share/doc/covey/covey.toml, file_info: {mode: 0644}}
   - {src: manual, dst: /usr/share/doc/covey, type: tree}
   - {src: THIRD-PARTY-NOTICES, dst: /usr/share/doc/covey/THIRD-PARTY-NOTICES, file_info: {mode: 0644}}

@@ -19,6 +19,7 @@ inside() { chroot "$root" "$@"; }
 step install
 inside dpkg -i /covey.deb
 inside getent passwd covey
+[ -z "$(inside dpkg-query -W -f '${Conffiles}' covey)" ]
 [ "$(inside stat -c %U:%a /var/lib/covey)" = covey:700 ]
 inside test -s /usr/share/man/man8/covey.8.gz
 inside test -s /usr/share/man/man8/covey-deliver.8.gz
@@ -90,10 +91,12 @@ kill "$service"
 wait "$service"
 
 step "remove, and install again"
+echo "# edited" >>"$root/etc/covey/covey.toml"
 inside dpkg -r covey
 inside test ! -e /usr/bin/covey
 inside test -s /var/lib/covey/node.toml
 inside dpkg -i /covey.deb
+inside grep -x "# edited" /etc/covey/covey.toml
 start
 inside covey user show alice@example.org
 kill "$service"

@@ -52,6 +52,8 @@ func TestPackages(t *testing.T) {
 			t.Skip("rpm is not installed")
 		}
 		holds(t, command(t, "rpm", "-qpl", built("covey-[0-9]*.rpm")), "/usr/bin/covey\n", "/usr/bin/covey-deliver\n", "/usr/lib/systemd/system/covey.service\n", "/usr/share/zsh/site-functions/_covey\n", "/THIRD-PARTY-NOTICES\n", "/usr/share/doc/covey/docs/guides/recovery.md\n")
+		flags := command(t, "rpm", "-qp", "--queryformat", `[%{FILENAMES} %{FILEFLAGS:fflags}\n]`, built("covey-[0-9]*.rpm"))
+		holds(t, flags, "/etc/covey/covey.toml cn\n") // config|noreplace
 		links := built("covey-sendmail-*.rpm")
 		holds(t, command(t, "rpm", "-qpl", links), "/usr/sbin/sendmail\n", "/usr/bin/mailq\n", "/usr/bin/newaliases\n")
 		holds(t, command(t, "rpm", "-qp", "--provides", links), "MTA\n")

@@ -121,6 +121,7 @@ type fixture struct {
 	id       covey.ClusterID
 	parents  []directory.Ancestor
 	domains  []directory.DumpedDomain
+	audit    []directory.AuditEntry
 	cluster  *mailboxtest.Cluster
 	direct   *transfer.Client // bypasses beforeCall
 	history  []applied
@@ -192,6 +193,9 @@ func (f *fixture) dump(_ context.Context, fn func(*directory.Dump) error) error 
 			})
 		}
 		err = fn(&page)
+	}
+	if err == nil && f.audit != nil {
+		err = fn(&directory.Dump{Audit: f.audit})
 	}
 	return err
 }

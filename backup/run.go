@@ -194,6 +194,9 @@ func (b *run) copyDirectory(ctx context.Context) error {
 	var pages *chunkWriter
 	copyPage := func(page *directory.Dump) error {
 		if page.Head == nil {
+			for i, e := range page.Audit { // the node may be older than this command
+				page.Audit[i] = e.Redacted()
+			}
 			data, err := json.Marshal(page)
 			if err != nil || pages == nil {
 				return errors.Join(err, errors.New("invalid directory dump"))

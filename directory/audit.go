@@ -9,6 +9,7 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -77,7 +78,7 @@ func readRecordAudit(r *wire.Reader) RecordAudit {
 }
 
 func (c RecordAudit) apply(s *State) (any, error) {
-	return nil, s.db.putAudit(c.Entries...)
+	return nil, s.putAudit(c.Entries...)
 }
 
 func appendAuditEntry(b []byte, e AuditEntry) []byte {
@@ -150,7 +151,7 @@ func (c Audited) apply(s *State) (result any, err error) {
 		}
 	}
 	c.Entry.Outcome = c.outcome(result)
-	return result, s.db.putAudit(c.Entry)
+	return result, s.putAudit(c.Entry)
 }
 
 // ErrRolesChanged rejects a change that was authorized by roles that have changed since.
@@ -237,19 +238,23 @@ func (s *Service) AuditLog(before uint64, limit int) ([]AuditEntry, error) {
 	if err := s.state.checkOpen(); err != nil {
 		return nil, err
 	}
-	return s.state.db.auditEntries("WHERE id < ?+0 ORDER BY id DESC LIMIT ?+0", int64(min(before, 1<<62)), int64(limit))
+	list, err := s.state.db.auditEntries("WHERE id < ?+0 ORDER BY id DESC LIMIT ?+0", int64(min(before, 1<<62)), int64(limit))
+	return redactEntries(list), err
 }
 
-func (db *database) putAudit(entries ...AuditEntry) error {
+func (s *State) putAudit(entries ...AuditEntry) error {
+	if feature.RedactedAudit.On(s.meta.level) { // until then, older replicas store entries as they are
+		entries = redactEntries(entries)
+	}
 	for _, e := range entries {
 		args := []any{e.Call, e.Time.Unix()}
 		for _, text := range e.texts() {
 			args = append(args, *text)
 		}
-		err := db.exec(`INSERT INTO audit VALUES ((SELECT coalesce(max(id), 0) + 1 FROM audit), ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+		err := s.db.exec(`INSERT INTO audit VALUES ((SELECT coalesce(max(id), 0) + 1 FROM audit), ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 			ON CONFLICT (call) DO UPDATE SET outcome = excluded.outcome`, args...)
 		if err == nil {
-			err = db.exec(`DELETE FROM audit WHERE id IN (SELECT id FROM audit ORDER BY id LIMIT ?+0)
+			err = s.db.exec(`DELETE FROM audit WHERE id IN (SELECT id FROM audit ORDER BY id LIMIT ?+0)
 				AND (time < ?+0 OR id <= (SELECT max(id) FROM audit) - ?)`, int64(auditPruned), e.Time.Add(-AuditRetention).Unix(), int64(maxAuditEntries))
 		}
 		if err != nil {
@@ -259,7 +264,7 @@ func (db *database) putAudit(entries ...AuditEntry) error {
 	return nil
 }
 
-// auditEntries returns the rows of the audit table that the SQL clauses select.
+// auditEntries returns the rows of the audit table that the SQL clauses select. They are not redacted.
 func (db *database) auditEntries(clauses string, args ...any) (list []AuditEntry, err error) {
 	err = db.query("SELECT * FROM audit "+clauses, args, func(q *sqlite.Stmt) error {
 		e := AuditEntry{ID: uint64(q.ColumnInt64(0)), Call: q.ColumnInt64(1), Time: unixTime(q.ColumnInt64(2))}
@@ -287,7 +292,7 @@ func (d *dumper) readAudit(page *Dump) (more bool, err error) {
 	list, err := d.db.auditEntries("WHERE id > ?+0 AND id <= ?+0 ORDER BY id LIMIT ?+0", int64(d.lastAudit), int64(d.endAudit), int64(auditPerPage))
 	for _, e := range list {
 		if e.ID/auditPerPage == list[0].ID/auditPerPage {
-			d.lastAudit, page.Audit = e.ID, append(page.Audit, e)
+			d.lastAudit, page.Audit = e.ID, append(page.Audit, e.Redacted())
 		}
 	}
 	return len(list) > 0, err

@@ -450,7 +450,7 @@ func adminPages(d *Dump) (list []Command) {
 		}
 	}
 	for part := range slices.Chunk(d.Audit, auditPerPage) {
-		list = append(list, RecordAudit{part})
+		list = append(list, RecordAudit{redactEntries(part)})
 	}
 	return list
 }

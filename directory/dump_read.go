@@ -81,8 +81,10 @@ func (s *State) beginDump() (*dumper, *DumpHead, error) {
 		return nil, nil, err
 	}
 	m := s.meta
+	// The suffix keeps a backup from reusing the pages of a version that did not redact the audit log.
+	version := fmt.Sprintf("%s-%016x-redacted", m.cluster, s.dumpVersion)
 	head := &DumpHead{
-		Cluster: m.cluster.String(), Shards: m.shards, Version: fmt.Sprintf("%s-%016x", m.cluster, s.dumpVersion),
+		Cluster: m.cluster.String(), Shards: m.shards, Version: version,
 		NextAccount: m.nextAccount, Quota: m.quota, Postmaster: DumpedAddress(m.postmaster), Replicas: m.replicas,
 		RebuildAfter: int64(m.rebuild / time.Second), KeepDeleted: int64(m.keepDeleted / time.Second),
 		Texts: make(map[string][]byte), Ancestors: ancestors(func(name string) string { return s.texts[name] }),

@@ -207,6 +207,11 @@ func (c SetLevel) apply(s *State) (any, error) {
 			return nil, err
 		}
 	}
+	if feature.RedactedAudit.On(c.Level) && !feature.RedactedAudit.On(s.meta.level) {
+		if err := s.db.redactAudit(); err != nil {
+			return nil, err
+		}
+	}
 	wasBinding := s.bindsReferences()
 	if c.Level > s.meta.level {
 		s.updateMeta(func(m *meta) { m.level = c.Level })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/redact"
 )
 
 // textWebmailURL is the named text that holds the result of WebmailURL.
@@ -22,7 +23,7 @@ func (s *Service) SetWebmailURL(ctx context.Context, text string) error {
 	text = strings.TrimSuffix(text, "/")
 	if u, err := url.Parse(text); text != "" && (err != nil || len(text) > maxLength || u.Scheme != "https" && u.Scheme != "http" ||
 		u.Hostname() == "" || text != u.Scheme+"://"+u.Host) {
-		return covey.Errorf(covey.Invalid, "invalid webmail URL %.100q: expected a URL without a path, such as https://mail.example.org", text)
+		return covey.Errorf(covey.Invalid, "invalid webmail URL %.100q: expected a URL without a path, such as https://mail.example.org", redact.Server(text))
 	}
 	if err := feature.WebmailURL.Require(s.Level()); err != nil {
 		return err

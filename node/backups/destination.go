@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/backup/s3"
+	"github.com/covey-mail/covey/internal/redact"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -27,7 +28,7 @@ func NewStore(t admin.BackupTarget, secrets admin.BackupSecrets) (backup.Store, 
 func newStore(t admin.BackupTarget, secrets admin.BackupSecrets, g guardedStore) (backup.Store, error) {
 	if !IsS3(t.Destination) {
 		if !filepath.IsAbs(t.Destination) {
-			return nil, covey.Errorf(covey.Invalid, "backup destination %q is not an absolute path", t.Destination)
+			return nil, covey.Errorf(covey.Invalid, "backup destination %q is not an absolute path", redact.URL(t.Destination))
 		}
 		g.Store, g.timeout = backup.NewDirStore(t.Destination), fileTimeout
 		return &g, nil

@@ -28,6 +28,7 @@ import (
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/peer"
+	"github.com/covey-mail/covey/internal/redact"
 	"github.com/covey-mail/covey/internal/textedit"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/transfer"
@@ -172,7 +173,7 @@ func (s *Service) changed(ctx context.Context, old string, r admin.BackupRequest
 		return nil, err
 	}
 	if err := s.checkWritable(ctx, set.BackupTarget, secrets); err != nil {
-		return nil, fmt.Errorf("node %s cannot write backups to %s: %w", s.cfg.Hostname, set.Destination, err)
+		return nil, fmt.Errorf("node %s cannot write backups to %s: %w", s.cfg.Hostname, redact.URL(set.Destination), err)
 	}
 	set.Cluster, set.Node, set.Hostname, set.KeyID = s.clusterID(), s.cfg.Node, s.cfg.Hostname, key.ID()
 	return set, set.seal(secrets, s.cfg.Secrets())

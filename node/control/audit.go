@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/redact"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/users"
 )
@@ -193,8 +194,8 @@ func auditFields(s *Server, req any) map[string]string {
 			continue
 		}
 		fields[name] = "(not logged)"
-		if isLoggable(name) {
-			fields[name] = clip(text, maxAuditValue)
+		if isLoggable(name) && isFlat(value) {
+			fields[name] = clip(redact.Field(name, text), maxAuditValue)
 		}
 	}
 	switch r := req.(type) {
@@ -202,12 +203,27 @@ func auditFields(s *Server, req any) map[string]string {
 		delete(fields, "shard")
 		delete(fields, "after")
 	case admin.RestoreAccountRequest:
-		fields["address"] = clip(cmp.Or(r.Address, r.Account.Address.String()), maxAuditValue)
+		fields["address"] = clip(redact.URL(cmp.Or(r.Address, r.Account.Address.String())), maxAuditValue)
+	case admin.UserRequest:
+		if r.Forward != nil {
+			b, _ := json.Marshal(admin.Forwarding{To: r.Forward.To, KeepCopy: r.Forward.KeepCopy}) // cannot fail
+			fields["forward"] = clip(redact.URL(string(b)), maxAuditValue)
+		}
 	case admin.ImportRequest:
 		fields["accounts"] = s.importedAddresses(r)
 		delete(fields, "disabled") // one flag per line
 	}
 	return fields
+}
+
+// isFlat reports whether a JSON value is a scalar or a list of strings. Requests share their field names, so
+// a loggable name says nothing about what is nested under it: "account" is an address in a route, but has
+// the password hash in a restore.
+func isFlat(value json.RawMessage) bool {
+	if value[0] == '[' {
+		return json.Unmarshal(value, new([]string)) == nil
+	}
+	return value[0] != '{'
 }
 
 // importedAddresses lists the first addresses of an import. It skips unknown domains, because a

@@ -6,6 +6,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/redact"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/secure"
 )
@@ -65,7 +66,7 @@ func (in *invocation) run(ctx context.Context, req any, op func(context.Context)
 	}
 	if queue, ok := req.(admin.OutgoingRequest); ok {
 		call.shard = queue.Shard
-		call.entry.Operation = clip(queueChangePrefix+string(queue.Change), directory.MaxAuditField)
+		call.entry.Operation = clip(queueChangePrefix+redact.URL(string(queue.Change)), directory.MaxAuditField)
 	}
 	err := in.s.audited(ctx, in.access, call, op)
 	if errors.As(err, new(secure.IncompleteError)) { // a failure for the audit log, but the caller needs the report

@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/hostport"
+	"github.com/covey-mail/covey/internal/redact"
 	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/accountstate"
@@ -46,6 +47,9 @@ func New(cfg Config) *Service {
 // is not looked up, and is routing.LostAccount.
 func Parse(req admin.RouteRequest) (r routing.Route, err error) {
 	r = routing.Route{Kind: routing.Kind(req.Kind), Match: req.Match, Domain: req.Domain, MatchEnvelope: req.MatchEnvelope, SpamHeader: req.SpamHeader}
+	if redact.Server(req.Via) != req.Via { // later errors would quote it
+		return r, covey.Errorf(covey.Invalid, "the server must be HOST or HOST:PORT; a user name and a password are separate options")
+	}
 	r.Hop = routing.Hop{Host: req.Via, TLS: routing.TLSMode(req.TLS), CA: req.CA, User: req.User}
 	if host, port, ok := hostport.Split(req.Via); ok && port > 0 {
 		r.Hop.Host, r.Hop.Port = host, uint16(port)

@@ -11,6 +11,7 @@ import (
 	"zombiezen.com/go/sqlite/sqlitex"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature/storedlevel"
 	"github.com/covey-mail/covey/internal/snapshot"
 	"github.com/covey-mail/covey/internal/sqlitefile"
 )
@@ -20,8 +21,8 @@ import (
 const firstFormat = 5
 
 // migrations holds one upgrade script per format. The first upgrades firstFormat to firstFormat+1.
-// These scripts have run on existing installations, so append new ones and never change an existing
-// one, not even its SQL comments (see schema).
+// These scripts have run on existing installations, so never change one, not even its SQL comments (see
+// schema). Add none either: later formats wait for their cluster level (see raiseFormat).
 var migrations = [...]string{`
 CREATE TABLE dkim (                 -- keys that sign mail
 	domain INTEGER NOT NULL,
@@ -133,7 +134,7 @@ ALTER TABLE token ADD COLUMN creator TEXT NOT NULL DEFAULT '';
 ALTER TABLE token ADD COLUMN creator_via TEXT NOT NULL DEFAULT '';
 `}
 
-// format is the database format that this version writes.
+// format is the format that an older database gets when it is opened.
 const format = firstFormat + len(migrations)
 
 // schema creates the tables of firstFormat. Every release, including the first, checks a received
@@ -231,6 +232,7 @@ type database struct {
 	source *snapshot.Source // for snapshots
 
 	cacheBytes int64
+	finalized  bool // it has finalizedFormat
 
 	byTarget targetIndex // must be told of every alias target and forwarding that is stored
 
@@ -291,13 +293,19 @@ func (db *database) prepare() (changed bool, err error) {
 			return false, fmt.Errorf("%s: %w", pragma, err)
 		}
 	}
-	var version int64
-	err = db.query("PRAGMA user_version", nil, func(s *sqlite.Stmt) error {
-		version = s.ColumnInt64(0)
-		return nil
-	})
-	if err != nil || version == int64(format) {
+	version, err := db.storedFormat()
+	if err != nil {
 		return false, err
+	}
+	if err := storedlevel.Check(db.conn, Level); err != nil {
+		return false, err
+	}
+	if version > finalizedFormat {
+		return false, fmt.Errorf("format %d is too new: this version of Covey supports up to %d; install the version that last ran here, or a newer one", version, finalizedFormat)
+	}
+	db.finalized = version == finalizedFormat
+	if version >= int64(format) {
+		return false, nil
 	}
 	if err := db.upgrade(version, migrations[:]); err != nil {
 		return false, err

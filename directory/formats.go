@@ -32,6 +32,7 @@ const (
 	version18 = 18 // exceptions to lists of everyone
 	version19 = 19 // routes, accounts on the old server, the languages of domains, colleagues and calendar shares
 	version20 = 20 // the settings of domains in rows, and the options of routes
+	version21 = 21 // the finalization of an upgrade
 
 	newestVersion = byte(len(versionFeatures) - 1)
 )
@@ -57,6 +58,7 @@ var versionFeatures = [...]feature.Feature{
 	version18: feature.ListExceptions,
 	version19: feature.Routes,
 	version20: feature.DomainSettings,
+	version21: feature.Finalization,
 }
 
 // Command types. They are stored in the log, so a combination of version and type is never reassigned.
@@ -252,6 +254,7 @@ var decoders = map[commandFormat]decoder{
 	{version20, typeSetRoute}:            decoderOf(readSetRouteWithOptions),
 	{version20, typeLoadRoutes}:          decoderOf(readLoadRoutesWithOptions),
 	{version20, typeReplaceText}:         decoderOf(readReplaceText),
+	{version21, typeSetLevel}:            decoderOf(readFinalizeUpgrade),
 }
 
 // Encode returns the form in which c is replicated and logged.
@@ -283,7 +286,8 @@ func Decode(b []byte) (c Command, err error) {
 
 // checkLevel returns Unavailable if some nodes could not decode c, which would stop their replicas.
 func (s *Service) checkLevel(c Command) error {
-	if _, recovery := c.(RecoverCluster); recovery { // raises the level itself; see Service.RecoverCluster
+	switch c.(type) {
+	case RecoverCluster, finalizeUpgrade: // they raise the level themselves, and their callers check the nodes
 		return nil
 	}
 	return versionFeatures[c.format().version].Require(s.Level())

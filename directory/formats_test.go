@@ -10,7 +10,7 @@ import (
 
 func allSamples() []Command {
 	return slices.Concat(samples(), recoverySamples(), growSamples(), adminSamples(), consoleSamples(), shareSamples(), referenceSamples(), creatorSamples(), standbySamples(), listSamples(), invitationSamples(),
-		exceptionSamples(), creatorIDSamples(), routeSamples(), languageSamples(), calendarSamples(), domainSamples(), textSamples())
+		exceptionSamples(), creatorIDSamples(), routeSamples(), languageSamples(), calendarSamples(), domainSamples(), textSamples(), finalizeSamples())
 }
 
 // A command that an older node cannot decode would stop that node's replica.
@@ -18,7 +18,9 @@ func TestCommandIsNotProposedBelowItsLevel(t *testing.T) {
 	clusters := make(map[uint32]local)
 	for _, c := range allSamples() {
 		level := versionFeatures[c.format().version].Level()
-		if _, recovery := c.(RecoverCluster); level == 0 || recovery {
+		_, recovers := c.(RecoverCluster)
+		_, finalizes := c.(finalizeUpgrade)
+		if level == 0 || recovers || finalizes {
 			continue
 		}
 		l, ok := clusters[level]

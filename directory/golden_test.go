@@ -45,6 +45,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-creator.golden":   creatorSamples(),
 		"commands-invite.golden":    invitationSamples(),
 		"commands-text.golden":      textSamples(),
+		"commands-finalize.golden":  finalizeSamples(),
 		"commands-route.golden":     routeSamples(),
 		"commands-language.golden":  languageSamples(),
 		"commands-calendar.golden":  calendarSamples(),

@@ -170,7 +170,7 @@ func (s *Service) RaiseLevel(ctx context.Context) error {
 	if level <= s.Level() {
 		return nil
 	}
-	return s.submit(ctx, SetLevel{Level: level})
+	return s.submit(ctx, raiseTo(level))
 }
 
 // Settings returns the cluster settings from the local replica.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/internal/runhash"
@@ -24,6 +25,9 @@ import (
 // commandsPerCommit is the number of commands in one SQLite transaction. Until the transaction
 // commits, they are durable only in the Raft log.
 const commandsPerCommit = 1000
+
+// neverCommit is State.commitAt while commands are replayed on a full disk.
+const neverCommit = math.MaxInt
 
 // A Config configures a State.
 type Config struct {
@@ -302,6 +306,7 @@ func (s *State) applyOne(c seglog.Command) (any, error) {
 	changes := cmd.changes()
 	s.preserve(changes)
 	endings := len(s.endings)
+	level := s.meta.level
 	result, err := cmd.apply(s)
 	if _, moved := cmd.(MoveAccount); err == nil && !moved { // console sessions do not depend on the shard
 		err = s.endConsoleSessions(s.endings[endings:]...)
@@ -313,7 +318,10 @@ func (s *State) applyOne(c seglog.Command) (any, error) {
 	if !changes.headOnly {
 		s.dumpVersion = s.meta.hash
 	}
-	if s.pending++; s.pending >= s.commitAt {
+	s.pending++
+	// An older version must find the new level in the file, even if this process is killed.
+	finalized := s.meta.level != level && feature.Finalization.On(s.meta.level)
+	if s.pending >= s.commitAt || finalized && s.commitAt != neverCommit {
 		err = s.commitLocked()
 	}
 	return result, err
@@ -363,6 +371,9 @@ func (s *State) commitLocked() error {
 		int64(m.applied), m.cluster[:], int64(m.shards), int64(m.nextAccount), m.nextDomain,
 		m.accounts, m.unverified, m.quota, m.postmaster.Local, m.postmaster.Domain,
 		int64(m.level), int64(m.replicas), int64(m.rebuild/time.Second), int64(m.hash), int64(m.keepDeleted/time.Second))
+	if err == nil {
+		err = s.db.raiseFormat(m.level)
+	}
 	if err == nil {
 		err = s.db.exec("COMMIT")
 	}
@@ -419,7 +430,7 @@ func (s *State) recover(replay func(after uint64, apply func([]seglog.Command) [
 	temp, err := open(s.cfg)
 	if err == nil {
 		s.db = temp.db
-		temp.commitAt = math.MaxInt
+		temp.commitAt = neverCommit
 		temp.endingWatchers = s.endingWatchers // the replay may include commands that s never applied
 		temp.quotaWatchers = []func(Account){func(a Account) { s.quotaChanges = append(s.quotaChanges, a) }}
 		if err = temp.db.exec("PRAGMA cache_spill = OFF"); err == nil {

@@ -17,6 +17,8 @@ type Guard interface {
 	AdmitLink(from covey.NodeID) error
 	// AdmitNode is called for each inbound link and stream.
 	AdmitNode(from covey.NodeID) error
+	// CheckVersion returns an error if a node is too old for links and streams. Recheck closes them.
+	CheckVersion(covey.NodeID) error
 	// Err returns an error if this node may have no links or streams at all. Recheck closes them.
 	Err() error
 }

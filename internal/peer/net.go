@@ -259,6 +259,9 @@ func (n *Net) check(c class, r Remote, ca []byte) error {
 		if err := n.loadGuard().Err(); err != nil {
 			return &refusal{refusedDisk, err}
 		}
+		if err := n.loadGuard().CheckVersion(r.Node); err != nil {
+			return &refusal{refusedNode, err}
+		}
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 func (l *Links) openLineage() {
 	l.lineage = lineage.New(lineage.Config{
 		Folder: l.cfg.Folder, Net: l.Net, Method: methodLineage, Accepting: l.cfg.AcceptOlderDisks, Logger: l.log,
-		Addr: l.addr, JoinAddrs: l.joinAddrs,
+		Addr: l.addr, JoinAddrs: l.joinAddrs, Level: l.cfg.Level, Version: clipVersion(l.cfg.Version),
 		OwnAddr: func() string { return l.Info().Peer },
 		Alive: func(id covey.NodeID) bool {
 			m, known := l.Gossiped(id)

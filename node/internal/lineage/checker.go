@@ -33,6 +33,8 @@ type Config struct {
 	Net       Network
 	Method    peer.Method // the join method that reaches Checker.Serve
 	Accepting bool        // accept_older_disks
+	Level     uint32      // the highest cluster level that this node supports
+	Version   string      // of the binary
 	Logger    *slog.Logger
 
 	Addr      func(covey.NodeID) (string, bool) // the best known peer address of a member
@@ -66,14 +68,15 @@ type Checker struct {
 	unrelayed atomic.Bool // a node has stopped since the last call to relay
 	ownAddrs  sync.Map    // the set of addresses at which this node has reached itself
 
-	mu     sync.Mutex // guards the following
-	record *Record
-	passed map[covey.NodeID]time.Time
+	mu        sync.Mutex // guards the following
+	record    *Record
+	passed    map[covey.NodeID]time.Time
+	supported map[covey.NodeID]uint32 // see SupportedBy
 }
 
 // New returns a Checker that allows no links until Activate is called.
 func New(cfg Config) *Checker {
-	return &Checker{cfg: cfg, self: cfg.Folder.ID, record: new(Record), passed: make(map[covey.NodeID]time.Time)}
+	return &Checker{cfg: cfg, self: cfg.Folder.ID, record: new(Record), passed: make(map[covey.NodeID]time.Time), supported: make(map[covey.NodeID]uint32)}
 }
 
 // RecordStart stores a new Start. Call it when the replicas are open, and before they run.

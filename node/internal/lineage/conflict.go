@@ -19,7 +19,7 @@ const (
 	Older       Kind = "older"       // its disk was rolled back
 	Newer       Kind = "newer"       // this node's disk was
 	Diverged    Kind = "diverged"    // one of the two was
-	Downgraded  Kind = "downgraded"  // it has gone back to a version that cannot compare histories
+	Downgraded  Kind = "downgraded"  // it has gone back to a version that is too old for the cluster
 	Predecessor Kind = "predecessor" // this cluster has excluded it
 	Successor   Kind = "successor"   // it has taken over, but may not stop this node
 	Copy        Kind = "copy"        // it has taken over on a copy of a member's disk
@@ -46,6 +46,8 @@ type Conflict struct {
 	Stopped  bool         `json:"stopped,omitempty"`  // that node has stopped serving
 	Served   bool         `json:"served,omitempty"`   // both have committed entries of their own
 	Member   bool         `json:"member,omitempty"`   // it was a member at the last contact
+
+	DiskIsCurrent bool `json:"disk_is_current,omitempty"` // it was downgraded, but its history has passed the check
 
 	Since time.Time `json:"since"`
 	Last  time.Time `json:"last"` // the last contact; the stored value may be earlier

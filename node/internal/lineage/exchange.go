@@ -40,6 +40,7 @@ type message struct {
 	Accepting bool     `json:"accepting,omitempty"`
 	Claim     *claim   `json:"claim,omitempty"`
 	Finding   *finding `json:"finding,omitempty"`
+	Levels    levels   `json:"levels,omitzero"`
 
 	// Between clusters.
 	Ancestry *ancestry `json:"ancestry,omitempty"`
@@ -161,6 +162,7 @@ func (c *Checker) compose(to covey.NodeID) *message {
 		return m
 	}
 	m.Claim = &claim{Tips: c.engine.tips(c.self, to), Quorum: c.hasQuorumWithout(to)}
+	m.Levels = levels{Supported: c.cfg.Level, InUse: c.engine.Directory.Level(), Version: c.cfg.Version}
 	if c.directoryIsCurrent() {
 		member, _ := c.engine.Directory.Node(to)
 		m.Claim.Stamp = member.Stamp
@@ -223,6 +225,9 @@ func (c *Checker) stanceToward(other covey.NodeID, hasQuorum bool) stance {
 func (c *Checker) conclude(other covey.NodeID, own, theirs *message) error {
 	v := judge(own.side(c.self), theirs.side(other))
 	if !v.conflict {
+		if err := c.compareLevels(other, own, theirs); err != nil {
+			return err
+		}
 		return c.pass(other, theirs.Marks)
 	}
 	conflict := Conflict{Kind: Diverged, Node: other, Addr: theirs.Addr, Cluster: own.Cluster.String(), Outsider: v.outsider}

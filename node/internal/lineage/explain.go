@@ -32,6 +32,9 @@ func (c Conflict) describe(name string) string {
 	case Newer:
 		return fmt.Sprintf("the disk of this node was rolled back: it %s, according to node %s", staleStampText, name)
 	case Downgraded:
+		if c.DiskIsCurrent {
+			return fmt.Sprintf("node %s is kept out of the cluster, because it runs a version from before the upgrade that has been finalized", name)
+		}
 		return fmt.Sprintf("node %s runs a version from before the last upgrade of the cluster, and its disk may have been rolled back too", name)
 	case Predecessor:
 		if c.Stopped {
@@ -60,6 +63,8 @@ func (c *Checker) advise(conflict Conflict, name string) string {
 		main = voters[0]
 	}
 	switch {
+	case conflict.DiskIsCurrent:
+		return fmt.Sprintf("install version %s on it", c.cfg.Version)
 	case conflict.Kind == Downgraded:
 		return "upgrade it again, and check `covey status`"
 	case conflict.Kind == Predecessor && conflict.Stopped:

@@ -83,8 +83,9 @@ type testNode struct {
 	links, alive ids
 	join         []string
 	accepting    bool
-	tookOver     bool  // the result of Actions.TookOver
-	replyErr     error // replaces its replies
+	level        uint32 // the highest that it supports; 0 for a version that does not say
+	tookOver     bool   // the result of Actions.TookOver
+	replyErr     error  // replaces its replies
 
 	calls      atomic.Int32 // received
 	stopErr    error
@@ -151,9 +152,10 @@ func (n *testNode) restart() {
 	n.folder.Self.Cluster = n.cluster.String()
 	n.Checker = New(Config{
 		Folder: &n.folder, Net: n, Accepting: n.accepting, Logger: slog.New(slog.NewTextHandler(&n.logged, nil)),
-		Addr:      func(id covey.NodeID) (string, bool) { return addrOf(id), n.dir.nodes[id] != nil },
-		Alive:     func(id covey.NodeID) bool { return slices.Contains(n.alive, id) },
-		OwnAddr:   func() string { return addrOf(n.self) },
+		Addr:    func(id covey.NodeID) (string, bool) { return addrOf(id), n.dir.nodes[id] != nil },
+		Alive:   func(id covey.NodeID) bool { return slices.Contains(n.alive, id) },
+		OwnAddr: func() string { return addrOf(n.self) },
+		Level:   n.level, Version: fmt.Sprintf("v%d", n.level),
 		JoinAddrs: func() []string { return n.join },
 	})
 	must(n.t, n.recordStart(engine{Log: n.log, Host: n, Directory: &n.dir, Stamp: func() covey.DiskStamp { return n.stamp }}))

@@ -158,6 +158,7 @@ func (c *Checker) prune() {
 	ended := slices.DeleteFunc(c.storedConflicts(), c.lasts)
 	c.update(func(r *Record) bool {
 		maps.DeleteFunc(c.passed, func(_ covey.NodeID, at time.Time) bool { return time.Since(at) > passTTL })
+		maps.DeleteFunc(c.supported, func(id covey.NodeID, _ uint32) bool { return c.engine.removed(id) })
 		maps.DeleteFunc(r.Seen, old)
 		maps.DeleteFunc(r.Conflicts, func(_ covey.NodeID, conflict Conflict) bool { return slices.Contains(ended, conflict) })
 		return len(ended) > 0

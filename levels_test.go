@@ -11,14 +11,15 @@ import (
 
 // levelKeepers lists the files that deal with levels as numbers, and why.
 var levelKeepers = map[string]string{
-	"directory/level.go":            "publishes the numbers",
-	"directory/cluster.go":          "rejects a node that is below the cluster level",
-	"directory/settings.go":         "stores the cluster level",
-	"directory/members.go":          "computes the level that all members support",
-	"node/cluster/member.go":        "raises the cluster level",
-	"node/cluster/lag.go":           "explains that a lagging node needs an upgrade",
-	"node/internal/status/level.go": "finds the nodes that hold the cluster back",
-	"account/account.go":            "has RequireLevel, which is released",
+	"directory/level.go":               "publishes the numbers",
+	"directory/cluster.go":             "rejects a node that is below the cluster level",
+	"directory/settings.go":            "stores the cluster level",
+	"directory/members.go":             "computes the level that all members support",
+	"directory/finalize.go":            "rejects a level that a member does not support",
+	"node/internal/upgrade/upgrade.go": "raises the cluster level",
+	"node/cluster/lag.go":              "explains that a lagging node needs an upgrade",
+	"node/internal/status/level.go":    "finds the nodes that hold the cluster back",
+	"account/account.go":               "has RequireLevel, which is released",
 }
 
 func TestLevelsAreRequiredByFeature(t *testing.T) {

@@ -16,6 +16,7 @@ type clusterPage struct {
 	clusterMap
 	Verdict   verdict
 	Level     uint32
+	Upgrade   *admin.Upgrade
 	Rebalance admin.Rebalance
 	Node      mapNode   // on a node's page
 	Spares    []mapNode // the nodes that could replace Node
@@ -34,6 +35,7 @@ func (v *request) loadCluster() (page clusterPage, err error) {
 	doctor.MarkUnresponsive(status.Peers)
 	page.clusterMap, page.Verdict = newClusterMap(status), clusterVerdict(status)
 	page.Level = status.ClusterLevel
+	page.Upgrade = status.Upgrade
 	page.Rebalance, err = call(v, ops.RebalanceStatus, admin.Empty{})
 	return page, err
 }

@@ -63,6 +63,7 @@ func routes() []route {
 		post("/cluster/replace", admin.NodeReplace, r.replaceNode, r.showNode),
 		post("/cluster/rebalance", admin.RebalanceStart, r.startRebalance, r.showCluster),
 		post("/cluster/rebalance/stop", admin.RebalanceStop, r.stopRebalance, r.showCluster),
+		post("/cluster/finalize", admin.ClusterFinalize, r.finalizeUpgrade, r.showCluster),
 		get(pairPath, admin.SwitchStatus, r.showPair),
 		post(pairPath, admin.ClusterPair, r.formPair, r.showPair),
 		post("/cluster/switch", admin.ClusterSwitch, r.switchPair, r.showPair),

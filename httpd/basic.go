@@ -31,7 +31,7 @@ const (
 // serveBasic authenticates a request for a Basic route, and runs it on the account's leader node.
 func (s *Server) serveBasic(w http.ResponseWriter, r *http.Request) {
 	if !feature.Collections.On(s.cfg.Directory.Level()) {
-		retryLater(w, "calendars and contacts are unavailable until all nodes are upgraded")
+		retryLater(w, "calendars and contacts are unavailable until all nodes are upgraded and the upgrade is finalized (covey cluster finalize)")
 		return
 	}
 	c := s.Client(r)

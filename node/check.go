@@ -8,7 +8,6 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/replica"
@@ -26,7 +25,7 @@ func Check(ctx context.Context, cfg Config) (admin.CheckResult, error) {
 	if err := cfg.validate(); err != nil {
 		return admin.CheckResult{}, err
 	}
-	f, err := folder.OpenOld(durable.OS(), cfg.Node.Data)
+	f, err := openStoppedFolder(cfg.Node.Data)
 	if err != nil {
 		return admin.CheckResult{}, err
 	}

@@ -29,6 +29,9 @@ func (c *Config) validateCluster() error {
 	if d := time.Duration(k.RebuildAfter); d < directory.MinRebuildAfter || d > directory.MaxRebuildAfter {
 		return covey.Errorf(covey.Invalid, "[cluster] rebuild_after is %v: expected %v to %v", d, directory.MinRebuildAfter, directory.MaxRebuildAfter)
 	}
+	if !slices.Contains([]string{"", "auto", "automatic", "manual"}, k.Finalize) {
+		return covey.Errorf(covey.Invalid, "[cluster] finalize (COVEY_CLUSTER_FINALIZE) is %.64q: expected \"automatic\" or \"manual\"", k.Finalize)
+	}
 	if err := directory.CheckZone(c.Node.Zone); err != nil {
 		return covey.Errorf(covey.Invalid, "[node] %w", err)
 	}

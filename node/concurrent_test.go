@@ -26,7 +26,7 @@ var notRaced = map[string][]string{
 		admin.SwitchStatus, admin.UserInShard,
 	},
 	"changes the nodes that the test runs through, or needs a pair or a lost quorum": {
-		admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, admin.NodeGiveUp, admin.ClusterSwitch, admin.ClusterPair,
+		admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, admin.NodeGiveUp, admin.ClusterSwitch, admin.ClusterPair, admin.ClusterFinalize,
 		admin.ClusterRecover, admin.ShardRecreate,
 	},
 	"replaces one value of the whole cluster, so there is no second object or field": {

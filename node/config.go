@@ -235,6 +235,10 @@ type ClusterConfig struct {
 	// Set only while restoring all nodes from backups. Accepts outdated disks and delays elections
 	// until every node has reported its copy.
 	AcceptOlderDisks bool `toml:"accept_older_disks"`
+
+	// When an upgrade is finalized: "automatic", once all nodes are upgraded, or "manual", by covey cluster
+	// finalize. One manual node holds the whole cluster. Use the variable, because a version that lacks this key rejects the file.
+	Finalize string `toml:"finalize"`
 }
 
 // Duration is a time.Duration written as "90s", "10m" or "7d". A bare number means seconds.
@@ -275,7 +279,7 @@ func DefaultConfig(data string, offset int) Config {
 		DNS:      DNSConfig{TTL: Duration(dnsd.DefaultTTL), RateLimit: dnsd.DefaultRateLimit},
 		Inbound:  defaultInbound(),
 		Outbound: OutboundConfig{Port: 25, DANE: "auto"},
-		Cluster:  ClusterConfig{Replicas: 3, Shards: 16, RebuildAfter: Duration(10 * time.Minute)},
+		Cluster:  ClusterConfig{Replicas: 3, Shards: 16, RebuildAfter: Duration(10 * time.Minute), Finalize: "automatic"},
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/lineage"
@@ -66,6 +67,9 @@ func (n *Node) awaitReplay(ctx context.Context) error {
 	var applied uint64
 	for progress := time.Now(); time.Since(progress) < stallTimeout; {
 		g := n.engine.host.Status()[covey.DirectoryShard] // it is added first
+		if errors.Is(g.Fault, feature.ErrTooNew) {
+			return g.Fault
+		}
 		if g.Fault != nil || g.Applied >= g.Committed {
 			break
 		}

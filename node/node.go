@@ -87,7 +87,7 @@ const drainTimeout = 15 * time.Second
 //
 // The steps, in order:
 //
-//  1. Lock the data directory and read the node's identity, before anything writes to it.
+//  1. Lock the data directory and read the node's identity and level, before anything writes to it.
 //  2. Allocate the disk reserve, or release it on a full disk so that startup has space.
 //  3. Increment the boot counter, so that delivery IDs never repeat.
 //  4. Open the peer port, so that nodes waiting for each other can make contact, and the metrics
@@ -271,6 +271,9 @@ func Runs(dir string) bool { return folder.Runs(dir) }
 
 func (n *Node) openDataDir(context.Context) (err error) {
 	if n.dataDir, err = folder.Open(n.sys.FS, n.cfg.Node.Data); err != nil {
+		return err
+	}
+	if err := n.sys.checkLevel(n.dataDir); err != nil {
 		return err
 	}
 	removeExportCopies(n.dataDir)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/folder"
@@ -79,7 +78,7 @@ func RequestRenewal(data string, req admin.RenewRequest) error {
 
 // openMember locks the data directory of a stopped node that belongs to a cluster.
 func openMember(data string) (*folder.Folder, error) {
-	f, err := folder.OpenOld(durable.OS(), data)
+	f, err := openStoppedFolder(data)
 	if err == nil && f.Self.Cluster == "" {
 		return nil, errors.Join(covey.Errorf(covey.Invalid, "the node in %s has not joined a cluster, so it has no data", data), f.Close())
 	}

@@ -35,7 +35,7 @@ var operatorOperations = []string{
 	admin.SendingSetLimits, admin.QueueHold, admin.QueueReplies, admin.NodeStatus, admin.NodeHealth, admin.NodeCheck, admin.Compare,
 	admin.DanglingList, admin.DiagnoseNode, admin.StatsHistory, admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, admin.NodeGiveUp, admin.NodeLoss,
 	admin.ClusterSet, admin.ClusterRecover, admin.ClusterRenew, admin.ClusterRestored, admin.ShardRecreate, admin.SecretList, admin.SecretRotate,
-	admin.ClusterSwitch, admin.ClusterPair, admin.SwitchStatus,
+	admin.ClusterSwitch, admin.ClusterPair, admin.ClusterFinalize, admin.SwitchStatus,
 	admin.HostMailEnable, admin.HostMailDisable, admin.RouteAdd, admin.RouteList, admin.RouteRemove, admin.RouteTest,
 	admin.CompactStart, admin.CompactStop, admin.CompactStatus,
 	admin.RoleSet, admin.RoleRemove, admin.RoleList, admin.TokenCreate, admin.TokenList, admin.TokenRevoke,

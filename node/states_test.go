@@ -122,7 +122,7 @@ var withoutAccount = slices.Concat(
 	[]string{
 		admin.NodeStatus, admin.NodeHealth, admin.NodeCheck, admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, admin.NodeGiveUp,
 		admin.NodeLoss, admin.DiagnoseNode, admin.StatsHistory, admin.Compare, admin.SpamStatus, admin.SecretList, admin.SecretRotate,
-		admin.ClusterSet, admin.ClusterSwitch, admin.ClusterPair, admin.ClusterRecover, admin.ClusterRenew, admin.ClusterRestored,
+		admin.ClusterSet, admin.ClusterSwitch, admin.ClusterPair, admin.ClusterFinalize, admin.ClusterRecover, admin.ClusterRenew, admin.ClusterRestored,
 		admin.SwitchStatus, admin.ShardRecreate, admin.CompactStart, admin.CompactStop, admin.CompactStatus,
 		admin.RebalancePlan, admin.RebalanceStatus, admin.RebalanceStart, admin.RebalanceStop, admin.BackupShow, admin.BackupBegin,
 		admin.BackupClusters, admin.BackupRuns, admin.BackupSet, admin.BackupStart, admin.BackupKeys, admin.BackupReport,

@@ -12,7 +12,6 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/folder"
@@ -40,7 +39,7 @@ type Stopped struct {
 // OpenStopped locks a data directory. It returns ErrLocked if a node is running there.
 func OpenStopped(ctx context.Context, dataDir string) (_ *Stopped, err error) {
 	s := &Stopped{shards: make(stoppedShards)}
-	if s.folder, err = folder.OpenOld(durable.OS(), dataDir); err != nil {
+	if s.folder, err = openStoppedFolder(dataDir); err != nil {
 		return nil, err
 	}
 	defer func() {

@@ -172,6 +172,7 @@ type clusterCmd struct {
 	Rebalance clusterRebalanceCmd `cmd:"" help:"Move accounts between shards until the shards have about the same size, traffic and number of accounts."`
 	Switch    clusterSwitchCmd    `cmd:"" help:"Swap the roles of the main node and the standby of a pair. Both must be running."`
 	Pair      clusterPairCmd      `cmd:"" help:"Convert a cluster of two nodes into a main node and a standby, each with a copy of all mail."`
+	Finalize  clusterFinalizeCmd  `cmd:"" help:"Finalize an upgrade that COVEY_CLUSTER_FINALIZE=manual holds. This turns on the new features and formats, and ends the way back to the previous version."`
 	Accounts  accountsCmd         `cmd:"" help:"Manage the connection to an external SQL database or LDAP server of accounts."`
 	OIDC      oidcCmd             `cmd:"" name:"oidc" help:"Manage single sign-on through an OpenID Connect provider."`
 

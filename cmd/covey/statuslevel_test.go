@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/covey-mail/covey/node/admin"
@@ -22,6 +23,18 @@ func TestLevelTexts(t *testing.T) {
 		}
 		if got := nodeLevelText(tt.status.Peers[0]); got != tt.column {
 			t.Errorf("%s: got column %q, want %q", name, got, tt.column)
+		}
+	}
+}
+
+func TestUpgradeText(t *testing.T) {
+	for want, u := range map[string]*admin.Upgrade{
+		"finalized automatically":                          {Level: 33},
+		"it waits for `covey cluster finalize`":            {Level: 33, ManualNodes: []string{"a"}},
+		"run `covey cluster finalize` to move to level 33": {Level: 33, ManualNodes: []string{"a"}, Waiting: true},
+	} {
+		if got := clusterLevelText(admin.Status{ClusterLevel: 32, Upgrade: u}); !strings.Contains(got, want) {
+			t.Errorf("got %q, want it to contain %q", got, want)
 		}
 	}
 }

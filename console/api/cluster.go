@@ -13,6 +13,7 @@ import (
 func (s *Server) addCluster() {
 	handle(s, route{pattern: "GET /cluster", id: "get_cluster", summary: "Show the status of the cluster", needs: admin.NodeStatus}, s.getCluster)
 	handle(s, route{pattern: "GET /cluster/shards", id: "list_shards", summary: "List shards with their replicas; shard 0 is the directory", needs: admin.NodeStatus}, s.listShards)
+	handle(s, route{pattern: "POST /cluster/finalize", id: "finalize_upgrade", summary: "Finalize an upgrade, which ends the way back to the previous version", needs: admin.ClusterFinalize}, s.finalizeUpgrade)
 	handle(s, route{pattern: "PUT /cluster/outbound-hold", id: "hold_outbound", summary: "Hold all outbound mail, including mail that is queued later", needs: admin.QueueHold}, s.holdOutbound)
 	handle(s, route{pattern: "DELETE /cluster/outbound-hold", id: "release_outbound", summary: "End the hold on all outbound mail", needs: admin.QueueHold}, s.releaseOutbound)
 	handle(s, route{pattern: "GET /cluster/rebalance", id: "get_rebalance", summary: "Show the running or the latest rebalance", needs: admin.RebalanceStatus}, s.getRebalance)
@@ -29,6 +30,7 @@ type cluster struct {
 	NodesAlive          int           `json:"nodes_alive"`
 	Level               uint32        `json:"level" doc:"The cluster level, which determines the features in use."`
 	HeldBackBy          []string      `json:"held_back_by" doc:"The IDs of the nodes that support a lower level than another node."`
+	Upgrade             *upgrade      `json:"upgrade,omitempty" doc:"Present until an upgrade is finalized."`
 	Shards              int           `json:"shards" doc:"The number of mailbox shards."`
 	ShardsWithoutLeader []uint32      `json:"shards_without_leader"`
 	LostShards          []uint32      `json:"lost_shards"`
@@ -60,7 +62,7 @@ func (s *Server) getCluster(ctx context.Context, _ *noInput) (*response[cluster]
 	c := cluster{
 		ID: status.Cluster, Node: status.Node, Ready: status.Ready, Nodes: len(status.Peers), Domains: status.Domains, Accounts: status.Accounts,
 		ShardsWithoutLeader: []uint32{}, LostShards: shardNumbers(status.LostShards), Problems: orEmpty(status.Problems), TimeZone: status.TimeZone,
-		Level: status.ClusterLevel, HeldBackBy: []string{},
+		Level: status.ClusterLevel, HeldBackBy: []string{}, Upgrade: (*upgrade)(status.Upgrade),
 	}
 	for _, p := range status.Peers {
 		if p.State == "alive" {

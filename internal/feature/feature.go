@@ -1,7 +1,8 @@
 // Package feature names what a cluster can use only once all of its nodes have been upgraded.
 //
 // Each node reports the highest level that its version supports, and the cluster level rises to the
-// lowest of those. It never falls. Code does not compare levels: it asks whether a feature is on,
+// lowest of those when the upgrade is finalized. It never falls. Code does not compare levels: it asks
+// whether a feature is on,
 //
 //	if feature.Compression.On(dir.Level()) {
 //
@@ -47,7 +48,8 @@ func (f Feature) Denied() error { return covey.Errorf(covey.Denied, "%w", f.mess
 func (f Feature) Level() uint32 { return f.level }
 
 func (f Feature) message() covey.Bound {
-	text := "cannot use " + f.name + " while some nodes run an older version of Covey; finish the upgrade first (see `covey status`)"
+	text := "cannot use " + f.name + " while some nodes run an older version of Covey or the upgrade is not finalized; " +
+		"finish the upgrade first (see `covey status` and `covey cluster finalize`)"
 	if f.advice != "" {
 		text += "; " + f.advice
 	}

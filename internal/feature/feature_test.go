@@ -37,7 +37,7 @@ func TestUsersSeeFeatureAndAdvice(t *testing.T) {
 			t.Errorf("got kind %v, want %v", got, kind)
 		}
 		shown := covey.BoundOf(err, "")
-		for _, want := range []string{"secure an account", "finish the upgrade", "`covey status`", "disable the account instead"} {
+		for _, want := range []string{"secure an account", "finish the upgrade", "`covey status`", "`covey cluster finalize`", "disable the account instead"} {
 			if !strings.Contains(shown, want) {
 				t.Errorf("%q lacks %q", shown, want)
 			}

@@ -21,11 +21,11 @@ var _ = []Text{
 	Text("error::Too many snoozed messages, at most {0}."),
 
 	// Package feature names the feature. Pages have their own text for the other features.
-	Text("error::Cannot use forwarding while some nodes run an older version of Covey; finish the upgrade first (see `covey status`)."),
-	Text("error::Cannot use shared mailboxes while some nodes run an older version of Covey; finish the upgrade first (see `covey status`)."),
-	Text("error::Cannot use spam filter exceptions while some nodes run an older version of Covey; finish the upgrade first (see `covey status`)."),
-	Text("error::Cannot use filters that forward, delete, or test headers, size or attachments while some nodes run an older version of Covey; finish the upgrade first (see `covey status`)."),
-	Text("error::Cannot use filters that test the body or negate a condition while some nodes run an older version of Covey; finish the upgrade first (see `covey status`)."),
+	Text("error::Cannot use forwarding while some nodes run an older version of Covey or the upgrade is not finalized; finish the upgrade first (see `covey status` and `covey cluster finalize`)."),
+	Text("error::Cannot use shared mailboxes while some nodes run an older version of Covey or the upgrade is not finalized; finish the upgrade first (see `covey status` and `covey cluster finalize`)."),
+	Text("error::Cannot use spam filter exceptions while some nodes run an older version of Covey or the upgrade is not finalized; finish the upgrade first (see `covey status` and `covey cluster finalize`)."),
+	Text("error::Cannot use filters that forward, delete, or test headers, size or attachments while some nodes run an older version of Covey or the upgrade is not finalized; finish the upgrade first (see `covey status` and `covey cluster finalize`)."),
+	Text("error::Cannot use filters that test the body or negate a condition while some nodes run an older version of Covey or the upgrade is not finalized; finish the upgrade first (see `covey status` and `covey cluster finalize`)."),
 
 	// Package directory passes on the text of another error.
 	Text("error::Cannot forward to {0}: {1} is not a fully qualified domain name."),

@@ -444,6 +444,8 @@ type Status struct {
 
 	ClusterLevel uint32 `json:"cluster_level,omitempty"` // the level in use; 0 if the responding node runs an older release
 
+	Upgrade *Upgrade `json:"upgrade,omitempty"` // omitted unless an upgrade has yet to be finalized
+
 	Migrating *Migrating `json:"migrating,omitempty"` // omitted if no account is being migrated
 
 	NearlyFull *NearlyFull `json:"nearly_full,omitempty"` // omitted if no account uses 80% of its quota

@@ -23,6 +23,7 @@ import (
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/compare"
 	"github.com/covey-mail/covey/node/folder"
+	"github.com/covey-mail/covey/node/internal/upgrade"
 	"github.com/covey-mail/covey/node/quota"
 	"github.com/covey-mail/covey/node/reconcile"
 	"github.com/covey-mail/covey/node/route"
@@ -41,6 +42,8 @@ type MemberConfig struct {
 	Quota     *quota.Board
 	Hostname  string
 
+	ManualFinalize bool // upgrades wait for covey cluster finalize
+
 	Load    func() membership.Load // this node's load, for gossip
 	Stopped <-chan struct{}        // closed when Host has stopped
 
@@ -53,6 +56,8 @@ type MemberConfig struct {
 
 // A Member runs this node's background work for the cluster.
 type Member struct {
+	Upgrade *upgrade.Service // finalizes upgrades; set by NewMember
+
 	cfg       MemberConfig
 	log       *slog.Logger
 	folder    *folder.Folder
@@ -99,6 +104,7 @@ func NewMember(cfg MemberConfig) *Member {
 		n.directory.BeforeNewAccounts(n.checkAccountIDs)
 	}
 	n.comparer = n.newComparer()
+	n.Upgrade = newUpgrade(cfg)
 	n.lags.outdated, n.lags.standbys = n.outdated, n.directory.Standbys
 	n.registerLagMetric()
 	n.reconciler = reconcile.New(reconcile.Config{
@@ -265,13 +271,17 @@ func (n *Member) gossipedLeader(l membership.Leader) {
 func (n *Member) updateNodeInfo(ctx context.Context) {
 	me, ok := n.directory.Node(n.folder.ID)
 	info := n.links.Info()
-	if !ok || me.State == directory.Removed || me.NodeInfo == info {
+	if !ok || me.State == directory.Removed {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if err := n.directory.UpdateNode(ctx, n.folder.ID, info); err != nil && !errors.Is(err, covey.Unavailable) && ctx.Err() == nil {
-		n.log.Warn("could not update this node's address in the directory", "err", err)
+	err := n.Upgrade.RecordHold(ctx) // before the new level, which could finalize the upgrade
+	if err == nil && me.NodeInfo != info {
+		err = n.directory.UpdateNode(ctx, n.folder.ID, info)
+	}
+	if err != nil && !errors.Is(err, covey.Unavailable) && ctx.Err() == nil {
+		n.log.Warn("could not update this node's entry in the directory", "err", err)
 	}
 }
 
@@ -293,14 +303,14 @@ func (n *Member) adoptAuthservID(ctx context.Context) {
 }
 
 // raiseLevel raises the cluster level to the highest that all members support, if this node leads
-// the directory.
+// the directory and no node holds the upgrade.
 func (n *Member) raiseLevel(ctx context.Context) {
-	if !n.LeadsDirectory() || n.directory.Level() >= directory.Level {
+	if !n.LeadsDirectory() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	err := n.directory.RaiseLevel(ctx)
+	err := n.Upgrade.FinalizeUnlessHeld(ctx)
 	if err != nil && !errors.Is(err, covey.Unavailable) && ctx.Err() == nil {
 		n.log.Warn("could not raise the cluster level", "err", err)
 	}

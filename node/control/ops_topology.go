@@ -18,6 +18,7 @@ func (s *Server) topologyOperations(svc *topology.Service) []row {
 		newRow(ops.ClusterSwitch, changesOther, svc.SwitchPair, nil),
 		newRow(ops.ClusterPair, changesOther, svc.FormPair, nil),
 		newRow(ops.SwitchStatus, readsCluster, svc.SwitchStatus, nil),
+		newRow(ops.ClusterFinalize, changesOther, svc.FinalizeUpgrade, nil),
 		newRow(ops.ClusterRecover, changesOther, s.cfg.Recover, nil),
 		newRow(ops.ClusterRenew, changesOther, noResult(svc.RenewValidity), nil),
 		newRow(ops.ClusterRestored, changesOther, noResult(svc.MarkRestored), nil),

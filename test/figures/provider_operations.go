@@ -17,7 +17,7 @@ var excusedOperations = []struct {
 }{
 	{"needs several nodes", []string{
 		admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, admin.NodeGiveUp, admin.NodeLoss,
-		admin.ClusterSwitch, admin.ClusterPair, admin.SwitchStatus,
+		admin.ClusterSwitch, admin.ClusterPair, admin.ClusterFinalize, admin.SwitchStatus,
 	}},
 	{"follows the loss of a cluster or a shard", []string{admin.ClusterRecover, admin.ClusterRenew, admin.ClusterRestored, admin.ShardRecreate}},
 	{"needs an external source of accounts", []string{admin.AccountsSet, admin.AccountsTry}},

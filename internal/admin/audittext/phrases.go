@@ -142,6 +142,7 @@ func clusterPhrases() []phrase {
 		{"node.giveup", "give up the replicas on node {target}"},
 		{"cluster.set", "change the cluster settings"},
 		{"cluster.switch", "make {target|the standby} the main node"},
+		{"cluster.finalize", "finalize the upgrade"},
 		{"cluster.pair", "form a pair with {target|this node} as the main node"},
 		{"cluster.recover", "recover the cluster"},
 		{"cluster.renew", "renew the UIDVALIDITY of all folders"},

@@ -120,6 +120,7 @@ const (
 	NodeLoss        Op[admin.NodeRequest, admin.Loss]               = admin.NodeLoss
 	ClusterSet      Op[admin.Settings, admin.Settings]              = admin.ClusterSet
 	ClusterSwitch   Op[admin.SwitchRequest, admin.Switch]           = admin.ClusterSwitch
+	ClusterFinalize Op[admin.Empty, admin.Finalized]                = admin.ClusterFinalize
 	ClusterPair     Op[admin.SwitchRequest, admin.Switch]           = admin.ClusterPair
 	SwitchStatus    Op[admin.Empty, admin.Switch]                   = admin.SwitchStatus
 	RebalancePlan   Op[admin.Empty, admin.PlannedMoves]             = admin.RebalancePlan

@@ -61,6 +61,7 @@ func (s *Service) status(ctx context.Context, size directorySize) admin.Status {
 	var failingJobs []admin.Finding
 	status.Peers, failingJobs = s.describePeers(ctx, status.Shards, reports)
 	addLevels(&status, s.cfg.Directory)
+	status.Upgrade = s.cfg.Member.Upgrade.Pending()
 	status.Problems = s.problems(status.Shards)
 	status.Migrating = s.migrating()
 	status.TimeZone = s.cfg.Directory.TimeZone()

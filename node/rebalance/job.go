@@ -120,7 +120,8 @@ func (j *job) moveAll(ctx context.Context, moves []Move) error {
 	}
 	for _, m := range moves {
 		group.Go(func() error {
-			if healthy.Err() != nil {
+			// A canceled ctx ends the previous move before it cancels healthy.
+			if ctx.Err() != nil || healthy.Err() != nil {
 				return nil
 			}
 			return j.move(ctx, m)

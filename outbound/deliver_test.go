@@ -66,42 +66,44 @@ func TestSuccessIsReported(t *testing.T) {
 // A message that is to wait goes nowhere before its time, and its report says for when it
 // was.
 func TestNothingBeforeItsTime(t *testing.T) {
-	w := start(t, 1)
-	until := w.shards.Now().Add(time.Hour).Truncate(time.Second)
-	came := make(chan time.Time, 1)
-	w.here = func(string) error { came <- w.shards.Now(); return nil }
-	w.leave("alice@example.org", "1@example.org", &storage.Outgoing{
-		Envelope: storage.Envelope{NotBefore: until}, Recipients: []storage.Addressee{{Address: "bob@example.org", Domain: "example.org", Notify: storage.NotifySuccess}},
+	t.Parallel()
+	inBubble(t, func(s *sky) {
+		until := time.Now().UTC().Add(20 * time.Minute).Truncate(time.Second)
+		came := make(chan time.Time, 1)
+		s.here = func(string) error { came <- time.Now(); return nil }
+		s.leave("alice@example.org", "1@example.org", &storage.Outgoing{
+			Envelope: storage.Envelope{NotBefore: until}, Recipients: []storage.Addressee{{Address: "bob@example.org", Domain: "example.org", Notify: storage.NotifySuccess}},
+		})
+		s.within(time.Until(until)+time.Minute, "it is delivered", s.empty)
+		if at := <-came; at.Before(until) {
+			s.t.Errorf("it came at %v, want %v or later", at, until)
+		}
+		if text, want := <-s.reports, "Future-Release-Request: until;"+until.Format(time.RFC3339); !strings.Contains(text, want) {
+			s.t.Errorf("no %q in\n%s", want, text)
+		}
 	})
-	w.waitFor("it is delivered", func() bool { w.shards.Advance(time.Minute); return w.left() == 0 })
-	if at := <-came; at.Before(until) {
-		t.Errorf("it came at %v, want %v or later", at, until)
-	}
-	if text, want := <-w.reports, "Future-Release-Request: until;"+until.Format(time.RFC3339); !strings.Contains(text, want) {
-		t.Errorf("no %q in\n%s", want, text)
-	}
 }
 
 // Mail that waits for a postmaster outlives its expiry time. Like all mail that was accepted for local
 // accounts, it is not sent to the new server of a domain that has been removed.
 func TestLocalMailStaysLocal(t *testing.T) {
-	server := mxstub.New(t, mxstub.Config{})
-	at := server.Listen("127.0.0.1:0")
-	w := start(t, at.Port())
-	w.host("left.example", at.Addr().String())
-	tries := 0 // used by one goroutine at a time
-	w.here = func(string) error {
-		if tries++; tries <= minAttempts {
-			return covey.Errorf(covey.Unavailable, "no postmaster")
+	t.Parallel()
+	inBubble(t, func(s *sky) {
+		server := s.serve("left.example", mxstub.Config{}, "127.0.0.2")
+		tries := 0 // used by one goroutine at a time
+		s.here = func(string) error {
+			if tries++; tries <= minAttempts {
+				return covey.Errorf(covey.Unavailable, "no postmaster")
+			}
+			return nil
 		}
-		return nil
-	}
-	w.leave("alice@example.org", "1@example.org", &storage.Outgoing{Envelope: storage.Envelope{Expires: w.now()}, Recipients: []storage.Addressee{
-		{Address: "postmaster@left.example", Domain: "left.example", Forward: storage.Forward{Resolution: &storage.Resolution{Awaits: storage.AwaitsMailbox}}},
-		{Address: "bob@left.example", Domain: "left.example"},
-	}})
-	w.waitFor("all is done", func() bool { w.shards.Advance(time.Minute); return w.left() == 0 })
-	if sent := server.Mails(); len(sent) != 1 || len(sent[0].To) != 1 || !strings.Contains(sent[0].To[0], "bob@") || len(w.reports) > 0 {
-		t.Errorf("sent %+v, and %d reports", sent, len(w.reports))
-	}
+		s.leave("alice@example.org", "1@example.org", &storage.Outgoing{Envelope: storage.Envelope{Expires: s.now()}, Recipients: []storage.Addressee{
+			{Address: "postmaster@left.example", Domain: "left.example", Forward: storage.Forward{Resolution: &storage.Resolution{Awaits: storage.AwaitsMailbox}}},
+			{Address: "bob@left.example", Domain: "left.example"},
+		}})
+		s.within(maxBackoff(1)+maxBackoff(2)+maxBackoff(3)+time.Minute, "all is done", s.empty)
+		if sent := server.Mails(); len(sent) != 1 || len(sent[0].To) != 1 || !strings.Contains(sent[0].To[0], "bob@") || len(s.reports) > 0 {
+			s.t.Errorf("sent %+v, and %d reports", sent, len(s.reports))
+		}
+	})
 }

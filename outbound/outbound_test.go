@@ -165,15 +165,23 @@ func (w *world) host(domain string, addrs ...string) {
 	w.dns.Set("mx."+domain, "A", addrs...)
 }
 
-// waitFor lets time pass until something is so: a second in a millisecond at most, or attempts
-// that are going on take hours.
+// maxWait is too short for the periodic reset of the timetable, which would hide a lost wake-up.
+const maxWait = timetableLifetime / 2
+
+// waitFor polls the queue until a condition holds. It advances the clock by a second per poll, up to
+// maxWait. The polls then continue, because attempts on real sockets can be slow. For longer or more exact
+// waits, use sky.within.
 func (w *world) waitFor(what string, cond func() bool) {
 	w.t.Helper()
+	var waited time.Duration
 	for by := time.Now().Add(servertest.Timeout); !cond(); {
 		if time.Now().After(by) {
-			w.t.Fatalf("it never happens that %s", what)
+			w.t.Fatalf("it does not happen within %v that %s", waited, what)
 		}
-		w.shards.Advance(time.Second)
+		if waited < maxWait {
+			w.shards.Advance(time.Second)
+			waited += time.Second
+		}
 		pace := time.After(time.Millisecond)
 		select {
 		case w.tick <- time.Now():

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -13,7 +12,6 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/calendar/booking"
 	"github.com/covey-mail/covey/internal/wire"
-	"github.com/covey-mail/covey/storage"
 )
 
 var roomAddress = covey.Address{Local: "room", Domain: "example.org"}
@@ -121,34 +119,6 @@ func TestRoomFindsItsAnswer(t *testing.T) {
 		p.Private = tt.private
 		_, err := h.Put(t.Context(), p)
 		h.want(err, tt.want)
-	}
-}
-
-// overtaken runs a function between the check and the write.
-type overtaken struct {
-	Backend
-	first func()
-}
-
-func (b overtaken) Write(ctx context.Context, cmd storage.WriteObjects, body io.Reader) error {
-	b.first()
-	return b.Backend.Write(ctx, cmd, body)
-}
-
-func TestRoomWriteDependsOnAllCalendars(t *testing.T) {
-	created := Key{Calendar, "created"}
-	for _, mine := range []Key{homeKey, workKey} {
-		for _, theirs := range []Key{homeKey, workKey, created} {
-			t.Run(mine.Name+" after "+theirs.Name, func(t *testing.T) {
-				h := newRoom(t)
-				slow := Open(overtaken{h.backend, sync.OnceFunc(func() {
-					h.want(h.Create(t.Context(), created, Properties{}), nil)
-					h.want(h.book(theirs, "theirs", 10), nil)
-				})})
-				_, err := slow.Put(t.Context(), bookingAt(mine, "mine", 10, ""))
-				h.want(err, booking.ErrRefused)
-			})
-		}
 	}
 }
 

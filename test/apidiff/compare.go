@@ -12,9 +12,9 @@ import (
 // expectedChange matches new values of the constants that name the newest cluster level or format version.
 var expectedChange = regexp.MustCompile(`(/directory\.Level|\.(Format)?Version): value changed from `)
 
-// incompatibleChanges returns one line per change. It modifies the types of both arguments.
-func incompatibleChanges(released, current api) []string {
-	released = released.exposed()
+// incompatibleChanges returns one line per change. It modifies the types of both APIs.
+func incompatibleChanges(released, current api, moved map[string]string) []string {
+	released = released.exposed(moved)
 	lines := compare(released, current)
 	if len(lines) > 0 {
 		return lines

@@ -68,7 +68,7 @@ func TestIncompatibleChanges(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			changes := incompatibleChanges(loadSources(t, c.released), loadSources(t, c.current))
+			changes := incompatibleChanges(loadSources(t, c.released), loadSources(t, c.current), map[string]string{from: to})
 			got := strings.Join(changes, "\n")
 			unexpected := c.want == "" && got != ""
 			if unexpected || !strings.Contains(got, c.want) {

@@ -7,22 +7,9 @@ import (
 
 // moved maps the released path of an internal package to its current one. No other module can name the
 // types of such a package, so only their members have to stay compatible. Empty it after a release.
-var moved = map[string]string{
-	"internal/csvlayout":          "internal/calendar/csvlayout",
-	"internal/eventedit":          "internal/calendar/eventedit",
-	"internal/ical":               "internal/calendar/ical",
-	"internal/imip":               "internal/calendar/imip",
-	"internal/itip":               "internal/calendar/itip",
-	"internal/service/calendars":  "internal/calendar/calendars",
-	"internal/service/collection": "internal/calendar/collection",
-	"internal/service/meeting":    "internal/calendar/meeting",
-	"internal/service/objectfile": "internal/calendar/objectfile",
-	"internal/vcard":              "internal/calendar/vcard",
-	"node/internal/dav":           "internal/calendar/dav",
-	"node/internal/meetingmail":   "internal/calendar/meetingmail",
-}
+var moved = map[string]string{}
 
-func currentPath(path string) string {
+func currentPath(path string, moved map[string]string) string {
 	for from, to := range moved {
 		if module, ok := strings.CutSuffix(path, "/"+from); ok {
 			return module + "/" + to
@@ -37,7 +24,7 @@ func isInternal(path string) bool {
 
 // exposed returns what other modules can use: the importable packages, and the internal types that these
 // lead to. It reduces each internal package to those types, in place, and gives it its current path.
-func (a api) exposed() api {
+func (a api) exposed(moved map[string]string) api {
 	result := make(api)
 	reached := make(typeSet)
 	for path, pkg := range a {
@@ -54,7 +41,7 @@ func (a api) exposed() api {
 			continue
 		}
 		scope := pkg.Scope()
-		*pkg = *types.NewPackage(currentPath(path), pkg.Name())
+		*pkg = *types.NewPackage(currentPath(path, moved), pkg.Name())
 		for _, name := range scope.Names() {
 			obj, ok := scope.Lookup(name).(*types.TypeName)
 			if ok && reached[obj] {

@@ -33,7 +33,7 @@ func run(dirs []string) error {
 	if err != nil {
 		return err
 	}
-	if changes := incompatibleChanges(released, current); len(changes) > 0 {
+	if changes := incompatibleChanges(released, current, moved); len(changes) > 0 {
 		return fmt.Errorf("incompatible changes:\n%s", strings.Join(changes, "\n"))
 	}
 	fmt.Println("apidiff: all released packages are compatible")

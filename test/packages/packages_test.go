@@ -13,9 +13,6 @@ import (
 	"testing"
 )
 
-// maxImageSize is just above the image's size on amd64. See "Size" in docs/internals/releasing.md.
-const maxImageSize = 75 << 20
-
 // command runs a program, which must succeed, and returns what it printed.
 func command(t *testing.T, name string, args ...string) string {
 	t.Helper()
@@ -69,22 +66,6 @@ func TestPackages(t *testing.T) {
 		}
 		t.Log(command(t, "unshare", "--mount", "--pid", "--net", "--fork", "--kill-child", "bash", script, t.TempDir(), built("covey_*.deb"), built("covey-sendmail_*.deb")))
 	})
-}
-
-// checkImageSize adds up the files that the Dockerfile copies, so it needs no Docker engine.
-func checkImageSize(t *testing.T, dir string) {
-	size := int64(256 << 10) // the builder's root certificates
-	for _, name := range []string{"covey", "covey-deliver", "THIRD-PARTY-NOTICES"} {
-		info, err := os.Stat(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		size += info.Size()
-	}
-	t.Logf("the image's files take %.1f MiB", float64(size)/(1<<20))
-	if size > maxImageSize {
-		t.Errorf("got %d bytes, want at most %d", size, maxImageSize)
-	}
 }
 
 // checkNotices compares the notices with the linker's list of modules, which their generator does not use.

@@ -54,6 +54,30 @@ func markdown(text string) string {
 	return strings.ReplaceAll(docLinks.ReplaceAllString(text, "[$2](../$1)"), "|", `\|`)
 }
 
+// markdownBlocks formats the paragraphs of a long help text. Indented ones become a code block.
+func markdownBlocks(text string) string {
+	var b strings.Builder
+	for paragraph := range strings.SplitSeq(text, "\n\n") {
+		indent := paragraph[:len(paragraph)-len(strings.TrimLeft(paragraph, " \t"))]
+		switch {
+		case indent != "":
+			b.WriteString(strings.ReplaceAll("\n"+paragraph, "\n"+indent, "\n    ") + "\n")
+		case paragraph != "":
+			b.WriteString("\n" + markdown(paragraph) + "\n")
+		}
+	}
+	return b.String()
+}
+
+func TestReferenceKeepsExamples(t *testing.T) {
+	t.Parallel()
+	const help = "Use\n--file:\n\n\t[[domain]]  # a|b\n\tname = 1\n\n  covey apply\n    --dry-run\n\nSee [backup]."
+	const want = "\nUse `--file`:\n\n    [[domain]]  # a|b\n    name = 1\n\n    covey apply\n      --dry-run\n\nSee `[backup]`.\n"
+	if diff := cmp.Diff(want, markdownBlocks(help)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
 func code(text string) string { return "`" + strings.ReplaceAll(text, "|", `\|`) + "`" }
 
 func commandReference(t *testing.T) string {
@@ -80,11 +104,7 @@ The exit status is 0 on success, 1 on failure and 2 for a usage error. The deliv
 	}
 	for _, n := range app.Model.Leaves(true) {
 		fmt.Fprintf(&b, "\n## covey %s\n\n    covey %[1]s%s\n\n%s\n", n.Path(), arguments(n), markdown(n.Help))
-		for paragraph := range strings.SplitSeq(n.Detail, "\n\n") {
-			if paragraph != "" {
-				fmt.Fprintf(&b, "\n%s\n", markdown(paragraph))
-			}
-		}
+		b.WriteString(markdownBlocks(n.Detail))
 		b.WriteString(flags.describe(n))
 		b.WriteString(flags.missingCommon(n))
 	}

@@ -20,7 +20,7 @@ import (
 // calendarsDomain has the accounts that the release 3bd9d02 added to its sample.
 const calendarsDomain = "@example.com"
 
-// releasedCalendars is what that release reported for its sample.
+// releasedCalendars is what a release reported for its sample.
 type releasedCalendars struct {
 	DAV     map[string]map[string]releasedCollection // by user and path
 	Domains []admin.Domain
@@ -33,8 +33,12 @@ type releasedCollection struct {
 	Objects     map[string]string // checksums by name
 }
 
-func checkReleasedCalendars(t *testing.T, n *Node) {
-	b, err := os.ReadFile("testdata/released/calendars/3bd9d02.json")
+func withCalendarsOf(commit string) func(*testing.T, *Node) {
+	return func(t *testing.T, n *Node) { checkReleasedCalendars(t, n, commit) }
+}
+
+func checkReleasedCalendars(t *testing.T, n *Node, commit string) {
+	b, err := os.ReadFile("testdata/released/calendars/" + commit + ".json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,8 @@ func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	for _, r := range []release{
 		{"7a12bbb", 2, []string{releasedQueued}, 1, func(*testing.T, *Node) {}},
 		{"b97f8a6", 3, []string{releasedQueued, "onhold@elsewhere.test held 0"}, 1018, checkReleasedPeople},
-		{"3bd9d02", 4, []string{releasedQueued, "onhold@elsewhere.test held 0"}, 1005, checkReleasedCalendars},
+		{"3bd9d02", 4, []string{releasedQueued, "onhold@elsewhere.test held 0"}, 1005, withCalendarsOf("3bd9d02")},
+		{"ea13223a", 5, []string{releasedQueued, "onhold@elsewhere.test held 0"}, 1005, withCalendarsOf("ea13223a")},
 	} {
 		t.Run(r.commit, func(t *testing.T) { test(t, r) })
 	}
@@ -99,14 +100,7 @@ func TestReleasedBackupRestores(t *testing.T) {
 
 func testReleasedBackupRestores(t *testing.T, r release) {
 	repo, dir := releasedRepository(t, r), t.TempDir()
-	src, err := repo.ChooseRun(t.Context(), backup.Choice{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	report, err := Restore(t.Context(), src, RestoreOptions{Data: dir, Limits: config(dir).Limits})
-	if err != nil || report.Failed > 0 || len(report.Problems) > 0 {
-		t.Fatalf("restore: %+v, %v", report, err)
-	}
+	restored := restoreLatest(t, repo, dir)
 	n := runReleased(t, dir)
 	// A restore does not keep \Recent, which the released checksums cover, so compare with the original itself.
 	original := runReleased(t, unpack(t, "testdata/released/"+r.commit+".tar.gz"))
@@ -116,10 +110,24 @@ func testReleasedBackupRestores(t *testing.T, r release) {
 	}
 	checkReleasedFeatures(t, n)
 	releasedDKIMRecord(t, n)
-	if info := continueRepository(t, r, repo, dir); info.Messages != src.Info().Messages || int(info.Queued) != len(r.queued) {
-		t.Errorf("the restored cluster's run is %+v, and the released one %+v", info, src.Info())
+	if info := continueRepository(t, r, repo, dir); info.Messages != restored.Messages || int(info.Queued) != len(r.queued) {
+		t.Errorf("the restored cluster's run is %+v, and the released one %+v", info, restored)
 	}
 	r.checkAdded(t, n)
+}
+
+// restoreLatest restores the latest run into dir, and describes that run.
+func restoreLatest(t *testing.T, repo *backup.Repository, dir string) backup.Info {
+	t.Helper()
+	src, err := repo.ChooseRun(t.Context(), backup.Choice{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := Restore(t.Context(), src, RestoreOptions{Data: dir, Limits: config(dir).Limits})
+	if err != nil || report.Failed > 0 || len(report.Problems) > 0 {
+		t.Fatalf("restore: %+v, %v", report, err)
+	}
+	return src.Info()
 }
 
 // releasedRepository opens a copy of a release's repository.
@@ -171,9 +179,9 @@ func checkReleasedFeatures(t *testing.T, n *Node) {
 	if f := call(t, n, ops.UserShow, admin.Name{Name: erinAddr}).Forward; f != nil {
 		got["forwarding"] = *f.To
 	}
-	for _, name := range []string{"accounts", "aliases"} { // see checkReleasedPeople and checkReleasedCalendars
+	for _, name := range []string{"accounts", "aliases"} { // see checkReleasedPeople, checkReleasedCalendars and TestReleasedOffice
 		got[name] = slices.DeleteFunc(got[name], func(row string) bool {
-			return strings.Contains(row, peopleDomain) || strings.Contains(row, calendarsDomain)
+			return strings.Contains(row, peopleDomain) || strings.Contains(row, calendarsDomain) || strings.Contains(row, officeDomain)
 		})
 	}
 	want := map[string][]string{

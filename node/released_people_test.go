@@ -102,7 +102,8 @@ func checkPeopleSettings(t *testing.T, n *Node, want releasedPeople) {
 	}
 	exempt := slices.Concat(call(t, n, ops.JunkExceptions, admin.Name{}), call(t, n, ops.JunkExceptions, admin.Name{Name: "fay" + peopleDomain}))
 	expect("DMARC exceptions", want.Exempt, exempt, cmpopts.IgnoreFields(admin.JunkException{}, "Name"))
-	expect("sending limits", want.Sending.Limits, call(t, n, ops.SendingLimits, admin.Empty{}))
+	ofOffice := cmpopts.IgnoreSliceElements(func(l admin.SendLimitOverride) bool { return strings.HasSuffix(l.Name, ".example") })
+	expect("sending limits", want.Sending.Limits, call(t, n, ops.SendingLimits, admin.Empty{}), ofOffice)
 	expect("jon is on hold", true, call(t, n, ops.SendingShow, admin.Name{Name: "jon" + peopleDomain}).Hold != nil)
 	expect("accounts found by name", 1, len(call(t, n, ops.UserSearch, admin.SearchRequest{Text: "muller"}).Users))
 	call(t, n, ops.UserShow, admin.Name{Name: "new" + peopleDomain}) // its invitation expires
@@ -178,7 +179,7 @@ func folderSums(t *testing.T, n *Node, user string) map[string]string {
 			stored := slices.DeleteFunc(m.Flags, func(f goimap.Flag) bool { return f == `\Recent` })
 			slices.Sort(stored)
 			flags := strings.ReplaceAll(fmt.Sprintf("%q", stored), " ", ", ")
-			date := m.InternalDate.Format("_2-Jan-2006 15:04:05 -0700")
+			date := m.InternalDate.UTC().Format("_2-Jan-2006 15:04:05 -0700")
 			rows = append(rows, fmt.Sprintf(`[%d, %s, %q, "%.8x"]`, m.UID, flags, date, sha256.Sum256(m.FindBodySection(whole))))
 		}
 		sums[f.Mailbox] = fmt.Sprintf("%d %.8x", len(rows), sha256.Sum256([]byte("["+strings.Join(rows, ", ")+"]")))

@@ -170,6 +170,12 @@ release:
 containers:
 	$(RECORD) COVEY_CONTAINERS=1 go test -count=1 -timeout 60m -run TestCompose -v ./test/containers
 
+# Needs a Docker engine, debootstrap, root and the Git history: takes the .deb through an upgrade
+# and back under systemd. SYSTEMD='-systemd.mirror URL' chooses the Debian mirror.
+.PHONY: systemd
+systemd:
+	$(RECORD) go test -count=1 -timeout 40m -v ./test/packages -run TestSystemd -systemd $(SYSTEMD)
+
 # Needs root: loop-mounted ext4, shut down without a log flush.
 powercut:
 	$(RECORD) COVEY_POWERCUT_ROUNDS=$(ROUNDS) go test -count=1 -timeout 0 -run 'TestPowerCut|TestDiskFilled' -v ./test/powercut

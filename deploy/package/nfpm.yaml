@@ -19,6 +19,7 @@ contents:
   # In the .deb, postinstall creates the configuration. It copies the sample from outside
   # /usr/share/doc, which minimal systems leave out.
   - {src: covey.toml, dst: /usr/share/covey/covey.toml, file_info: {mode: 0644}}
+  - {dst: /etc/covey, type: dir, packager: deb, file_info: {mode: 0755}}
   - {src: covey.toml, dst: /etc/covey/covey.toml, type: config|noreplace, packager: rpm, file_info: {mode: 0644}}
   - {src: covey.toml, dst: /usr/share/doc/covey/covey.toml, file_info: {mode: 0644}}
   - {src: manual, dst: /usr/share/doc/covey, type: tree}

@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
+	"github.com/covey-mail/covey/node/admin"
 )
 
 func TestOmittedKeysKeepTheirValues(t *testing.T) {
@@ -123,4 +124,59 @@ func TestUnchanged(t *testing.T) {
 	f.must(f.dir.RemoveAccount(t.Context(), f.ann.Address))
 	directorytest.Add(t, f.dir, "ann@a.test", "")
 	check("journal a.test", options{To: "ann@a.test"}, false)
+}
+
+func TestUnchangedComparesEveryField(t *testing.T) {
+	f := newFixture(t)
+	ca := func(host string) string {
+		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: servertest.TLS(t, host).Certificates[0].Certificate[0]}))
+	}
+	sender := request("sender a.test", options{Via: "h:26", TLS: "starttls", CA: ca("h"), User: "u"})
+	split := request("split a.test", options{Via: "h:26", Clients: []string{"10.0.0.2/32"}})
+	cases := map[string]struct {
+		stored admin.RouteRequest
+		other  any
+	}{
+		"Kind":          {request("sender a.test", options{Via: "relay.test:26"}), "split"},
+		"Match":         {sender, "b.test"},
+		"Via":           {sender, "other:26"},
+		"TLS":           {sender, "implicit"},
+		"CA":            {sender, ca("other")},
+		"User":          {sender, "U"},
+		"Password":      {sender, "Secret"},
+		"MatchEnvelope": {sender, true},
+		"Clients":       {split, []string{"10.0.0.3/32"}},
+		"SpamHeader":    {split, true},
+		"Account":       {request("device 10.0.0.1", options{Account: "ann@a.test"}), "old@a.test"},
+		"To":            {request("journal a.test", options{To: "ann@a.test"}), "old@a.test"},
+		"Domain":        {request("hostname m.a.test", options{Domain: "a.test"}), "b.test"},
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[admin.RouteRequest]()) {
+		if field.Anonymous || field.Name == "Replace" { // not part of the route
+			continue
+		}
+		tc, ok := cases[field.Name]
+		if !ok {
+			t.Errorf("%s has no case", field.Name)
+			continue
+		}
+		changed := tc.stored
+		reflect.ValueOf(&changed).Elem().FieldByIndex(field.Index).Set(reflect.ValueOf(tc.other))
+		// Storing each in turn also shows that both are valid. An invalid request always counts as a change.
+		pair := []admin.RouteRequest{tc.stored, changed}
+		for i, stored := range pair {
+			f.must(f.Add(t.Context(), stored))
+			for j, req := range pair {
+				if req.Clients == nil { // Add looks up those of a split route
+					merged, _, err := Merge(t.Context(), f.dir, f.cfg.Keys, req, []string{"clients"})
+					f.must(nil, err)
+					req = merged
+				}
+				if got := Unchanged(t.Context(), f.dir, f.cfg.Keys, req); got != (i == j) {
+					t.Errorf("%s: with value %d stored, Unchanged of value %d is %v", field.Name, i, j, got)
+				}
+			}
+			f.must(f.Remove(t.Context(), stored.RouteKey))
+		}
+	}
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -58,7 +59,8 @@ func (b *run) findBases(ctx context.Context, shards int) ([]*shardRun, error) {
 	for _, s := range list {
 		for _, object := range s.history {
 			if _, ok := loaded[object]; !ok && stored[object] {
-				if loaded[object], err = b.repo.getManifest(ctx, object); err != nil && !isDamage(err) {
+				loaded[object], err = b.repo.getManifest(ctx, object)
+				if err != nil && !isDamage(err) && !errors.Is(err, errTooNew) {
 					return nil, err
 				}
 				if strings.HasPrefix(object, checkpointsPrefix) {

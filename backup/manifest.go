@@ -44,9 +44,14 @@ type Info struct {
 	NewBodies int64 // bodies that this run read from the cluster
 	Written   int64 // bytes of packs that this run added to the repository
 
-	// Err is set if the run file is corrupt. Then only ID and Started are known.
+	// Err is set if the run file is corrupt or TooNew. Then only ID and Started are known.
 	Err error
 }
+
+var errTooNew = covey.Errorf(covey.Invalid, "needs a newer version of Covey")
+
+// TooNew reports whether the run has a format that only a later version can read. That is not damage.
+func (i Info) TooNew() bool { return errors.Is(i.Err, errTooNew) }
 
 // A manifest is the root of a run, or of a checkpoint from which an interrupted run can continue.
 type manifest struct {
@@ -110,7 +115,7 @@ func decodeManifest(b []byte) (*manifest, error) {
 	d := newListDecoder(b)
 	v := d.Uint()
 	if v < manifestVersion || v > domainSettingsVersion {
-		return nil, covey.Errorf(covey.Invalid, "it has format %d, which needs a newer version of Covey", v)
+		return nil, fmt.Errorf("it has format %d, which %w", v, errTooNew)
 	}
 	m := &manifest{repository: d.String(), collections: v >= collectionsVersion, domainSettings: v == domainSettingsVersion}
 	copy(m.Cluster[:], d.Raw(len(m.Cluster)))
@@ -183,7 +188,7 @@ func (r *Repository) manifestIDs(ctx context.Context, prefix string) ([]string, 
 	return ids, nil
 }
 
-// manifests reads all runs or all checkpoints, oldest first. Corrupt ones have Err set.
+// manifests reads all runs or all checkpoints, oldest first. Those that are corrupt or too new have Err set.
 func (r *Repository) manifests(ctx context.Context, prefix string) ([]*manifest, error) {
 	ids, err := r.manifestIDs(ctx, prefix)
 	if err != nil {
@@ -192,11 +197,12 @@ func (r *Repository) manifests(ctx context.Context, prefix string) ([]*manifest,
 	list := make([]*manifest, len(ids))
 	err = inParallel(len(ids), maxRequests, func(i int) (err error) {
 		list[i], err = r.getManifest(ctx, prefix+ids[i])
-		if errors.Is(err, covey.Corrupt) {
+		if errors.Is(err, covey.Corrupt) || errors.Is(err, errTooNew) {
 			started, _ := runTime(ids[i])
 			list[i] = &manifest{Info: Info{ID: ids[i], Started: started, Err: err}, object: prefix + ids[i]}
+			return nil
 		}
-		if isDamage(err) { // a missing one was pruned after it was listed
+		if errors.Is(err, covey.NotFound) { // it was pruned after it was listed
 			return nil
 		}
 		return err

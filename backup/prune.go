@@ -197,6 +197,13 @@ func (p *pruner) plan(ctx context.Context) (*prunePlan, error) {
 		return nil, err
 	}
 	now := p.repo.now()
+	// Not even Force overrides this: such a run is intact, and may need any of the packs.
+	for _, m := range slices.Concat(runs, checkpoints) {
+		abandoned := strings.HasPrefix(m.object, checkpointsPrefix) && now.Sub(m.Started) > checkpointLifetime
+		if m.TooNew() && !abandoned {
+			return nil, fmt.Errorf("%w; prune with that version, or delete that file if you do not need the run", m.Err)
+		}
+	}
 	next, latest := map[covey.ClusterID]time.Time{}, map[covey.ClusterID]time.Time{}
 	plan := &prunePlan{}
 	for _, m := range slices.Backward(runs) {

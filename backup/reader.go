@@ -65,6 +65,8 @@ func (r *Repository) OpenRunID(ctx context.Context, id string) (*Reader, error) 
 		return nil, covey.Errorf(covey.NotFound, "%s has no backup run %q", r.store, id)
 	case isDamage(err):
 		return nil, fmt.Errorf("%w; choose an earlier run", err)
+	case errors.Is(err, errTooNew):
+		return nil, fmt.Errorf("%w; use that version, or choose another run", err)
 	case err != nil:
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -121,6 +122,9 @@ func Open(ctx context.Context, store Store, key *Key) (*Repository, error) {
 			r.id = m.repository
 			return r, nil
 		}
+	}
+	if i := slices.IndexFunc(runs, (*manifest).TooNew); i >= 0 {
+		return nil, runs[i].Err
 	}
 	if len(runs) == 0 && errors.Is(r.configDamage, covey.NotFound) {
 		return nil, covey.Errorf(covey.NotFound, "there is no Covey backup in %s", store)

@@ -37,7 +37,7 @@ type VerifyOptions struct {
 
 // A Report is the result of Repository.Verify.
 type Report struct {
-	Runs     int
+	Runs     int   // without those that are too new, which are in Warnings
 	Objects  int   // copies of packs that were checked
 	Bytes    int64 // bytes of packs that were checked
 	Problems []Problem
@@ -132,7 +132,10 @@ func (v *verifier) check(ctx context.Context, runs []*manifest) error {
 		v.report.Problems = append(v.report.Problems, Problem{Object: configName, Reason: damageReason(err), Redundant: true})
 	}
 	for _, m := range runs {
-		if m.Err != nil {
+		if m.TooNew() {
+			v.report.Runs--
+			v.report.Warnings = append(v.report.Warnings, fmt.Sprintf("run %s was not checked, because it %v", m.ID, errTooNew))
+		} else if m.Err != nil {
 			v.report.Problems = append(v.report.Problems, Problem{Object: m.object, Reason: errAltered.Error(), Other: []string{"the whole run"}, Runs: []string{m.ID}})
 		} else if m.degraded {
 			v.report.Problems = append(v.report.Problems, Problem{Object: m.object, Reason: errAltered.Error(), Redundant: true, Runs: []string{m.ID}})

@@ -1,6 +1,9 @@
 package node
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/covey-mail/covey/backup"
@@ -55,4 +58,35 @@ func TestConsoleBackups(t *testing.T) {
 		return s.Requested == nil && s.LastGood != nil
 	})
 	u.get("/audit").expect(200, "Requested a backup.", "Tried to request a backup.", "one per day for 31 days")
+}
+
+func TestScheduledBackupAfterARunOfANewerVersion(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("../cmd/covey/testdata/newer-backup")); err != nil {
+		t.Fatal(err)
+	}
+	key, err := backup.LoadKey(filepath.Join(dir, "key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	dest := filepath.Join(dir, "repository")
+	repo, err := backup.Open(t.Context(), backup.NewDirStore(dest), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, u := withConsole(t)
+	call(t, n, ops.BackupSet, admin.BackupRequest{
+		Target: &admin.BackupTarget{Destination: dest, Repository: repo.ID()}, Secrets: &admin.BackupSecrets{Key: key.Marshal()},
+	})
+	var s admin.BackupStatus
+	waitFor(t, "status explains why nothing is pruned", func() bool {
+		s = call(t, n, ops.BackupShow, admin.Empty{})
+		return strings.Contains(strings.Join(s.Problems, ""), "prune with that version, or delete that file if you do not need the run")
+	})
+	if s.LastGood == nil || s.Verification == nil || s.Verification.Damaged > 0 {
+		t.Errorf("run %+v, verification %+v", s.LastGood, s.Verification)
+	}
+	u.logIn("alice").get("/backups").expect(200, "Needs a newer version", "!Corrupt", `data-label="Messages"`)
+	u.get("/accounts/recover?address="+bobAddr).expect(200, "(needs a newer version of Covey)")
 }

@@ -46,13 +46,14 @@ type backupRun struct {
 	Written    int64     `json:"written"`
 	Unreadable int64     `json:"unreadable"`
 	Damaged    bool      `json:"damaged,omitempty"` // data that it needs is known to be missing or corrupt
+	TooNew     bool      `json:"too_new,omitempty"` // only a newer version can read it
 	Error      string    `json:"error,omitempty"`   // why the run cannot be read
 }
 
 func describeRun(i backup.Info) backupRun {
 	r := backupRun{
 		ID: i.ID, Cluster: i.Cluster.String(), Started: i.Started, Finished: i.Finished, Accounts: i.Accounts, Messages: i.Messages,
-		Bytes: i.Bytes, Queued: i.Queued, NewBodies: i.NewBodies, Written: i.Written, Unreadable: i.Unreadable,
+		Bytes: i.Bytes, Queued: i.Queued, NewBodies: i.NewBodies, Written: i.Written, Unreadable: i.Unreadable, TooNew: i.TooNew(),
 	}
 	if i.Err != nil {
 		r.Error = i.Err.Error()

@@ -65,6 +65,10 @@ func (c *backupListCmd) Run(ctx context.Context, io stdio) error {
 			run := describeRun(r)
 			run.Damaged = damaged[r.ID]
 			list = append(list, run)
+			if r.TooNew() {
+				rows = append(rows, []string{r.ID, r.Started.Local().Format(time.RFC3339), "-", "-", "-", "-", "-", "-", "needs a newer version of Covey"})
+				continue
+			}
 			if r.Err != nil {
 				corrupt++
 				rows = append(rows, []string{r.ID, "-", "-", "-", "-", "-", "-", "-", r.Err.Error()})
@@ -154,7 +158,7 @@ func (c *backupVerifyCmd) Run(ctx context.Context, io stdio) error {
 		case len(report.Problems) > 0:
 			return fmt.Errorf("%s in %s: see \"Checking and pruning backups\" in docs/guides/backup.md", plural(len(report.Problems), "corrupt or missing object"), d.store)
 		case report.Runs == 0:
-			return fmt.Errorf("%s has no completed run, so there is nothing to restore", d.store)
+			return fmt.Errorf("%s has no completed run that this version can read, so there is nothing to restore", d.store)
 		}
 		return nil
 	})

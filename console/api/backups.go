@@ -25,10 +25,11 @@ type backup struct {
 	Bytes        int64     `json:"bytes" doc:"The total size of the messages."`
 	WrittenBytes int64     `json:"written_bytes" doc:"What the backup added to the repository."`
 	Corrupt      bool      `json:"corrupt"`
+	TooNew       bool      `json:"too_new,omitempty" doc:"Only a newer version of Covey can read the backup."`
 }
 
 func backupOf(r admin.BackupRun) backup {
-	return backup{ID: r.ID, StartedAt: r.Started, Accounts: r.Accounts, Messages: r.Messages, Bytes: r.Bytes, WrittenBytes: r.Written, Corrupt: r.Corrupt}
+	return backup{ID: r.ID, StartedAt: r.Started, Accounts: r.Accounts, Messages: r.Messages, Bytes: r.Bytes, WrittenBytes: r.Written, Corrupt: r.Corrupt, TooNew: r.TooNew}
 }
 
 func (s *Server) listBackups(ctx context.Context, in *Paging) (*response[page[backup]], error) {

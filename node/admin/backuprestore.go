@@ -19,6 +19,7 @@ type BackupRun struct {
 	Written  int64     `json:"written"`           // bytes that the run added to the repository
 	Corrupt  bool      `json:"corrupt,omitempty"` // only ID and Started are known
 	Damaged  bool      `json:"damaged,omitempty"` // some of its mail cannot be restored
+	TooNew   bool      `json:"too_new,omitempty"` // it needs a newer version; only ID and Started are known
 }
 
 // A BackupRestoreRequest adds to an existing account the mail that it had in a backup and no longer

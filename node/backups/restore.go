@@ -46,8 +46,8 @@ func (s *Service) Runs(ctx context.Context, clusters []string) ([]admin.BackupRu
 		for _, r := range runs {
 			if r.Err != nil || slices.Contains(clusters, r.Cluster.String()) {
 				list = append(list, admin.BackupRun{
-					ID: r.ID, Started: r.Started, Accounts: r.Accounts, Messages: r.Messages, Bytes: r.Bytes, Written: r.Written, Corrupt: r.Err != nil,
-					Damaged: damaged[r.ID],
+					ID: r.ID, Started: r.Started, Accounts: r.Accounts, Messages: r.Messages, Bytes: r.Bytes, Written: r.Written,
+					Corrupt: r.Err != nil && !r.TooNew(), TooNew: r.TooNew(), Damaged: damaged[r.ID],
 				})
 			}
 		}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -14,6 +15,7 @@ import (
 	"log/slog"
 	"math/big"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,7 +26,7 @@ import (
 	"github.com/covey-mail/covey/node/folder"
 )
 
-// certs provides the node's TLS certificate. It picks up a renewed certificate by checking the file
+// certs provides the node's TLS certificate. It picks up a renewed certificate by reading the files
 // at most once per minute.
 type certs struct {
 	fs        durable.FS
@@ -40,7 +42,7 @@ type certs struct {
 
 	mu      sync.Mutex // guards the following fields
 	current *tls.Certificate
-	modTime time.Time
+	failure error // of the last attempt to load the files
 	checked time.Time
 	clients clientCAs
 }
@@ -49,7 +51,7 @@ type certs struct {
 type clientCAs struct {
 	file    string // empty if not configured
 	pool    *x509.CertPool
-	modTime time.Time
+	failure error
 	checked time.Time
 }
 
@@ -102,24 +104,37 @@ func (c *certs) get(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 func (c *certs) local() *tls.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now := c.now(); now.Sub(c.checked) > time.Minute {
-		c.checked = now
-		if st, err := c.fs.Stat(c.cert); err == nil && !st.ModTime().Equal(c.modTime) {
-			// If a renewal is only half written, keep the old pair until the new one is complete.
-			if err := c.loadLocked(); err != nil {
-				c.log.Warn("cannot load the new certificate; keeping the old one", "file", c.cert, "err", err)
-			}
+	// Modification times would not reveal a file that has lost its permissions, and so stops the next start.
+	if c.now().Sub(c.checked) > time.Minute {
+		// If a renewal is only half written, keep the old pair until the new one is complete.
+		if err := c.loadLocked(); err != nil && (c.configured || !errors.Is(err, os.ErrNotExist)) {
+			c.log.Warn("cannot load the new certificate; keeping the old one", "file", c.cert, "err", err)
 		}
 	}
 	return c.current
 }
 
-func (c *certs) loadLocked() error {
-	const maxSize = 1 << 20 // bytes
-	st, err := c.fs.Stat(c.cert)
-	if err != nil {
-		return err
+// reloadWarnings describes the configured files that could not be loaded at the last attempt.
+func (c *certs) reloadWarnings() (list []string) {
+	if pool := c.lmtpClients(); pool != nil {
+		pool() // otherwise only an LMTP client would cause the next attempt
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	const text = "%s cannot reload %s (%v): it keeps what it loaded earlier, but its next start will fail; correct the files, and run `systemctl reload covey`"
+	if c.configured && c.failure != nil {
+		list = append(list, fmt.Sprintf(text, c.host, "the certificate in [tls] cert and key", c.failure))
+	}
+	if c.clients.failure != nil {
+		list = append(list, fmt.Sprintf(text, c.host, "the certificates in [tls] lmtp_clients", c.clients.failure))
+	}
+	return list
+}
+
+func (c *certs) loadLocked() (err error) {
+	const maxSize = 1 << 20 // bytes
+	c.checked = c.now()
+	defer func() { c.failure = err }()
 	cert, err := durable.ReadFile(c.fs, c.cert, maxSize)
 	if err != nil {
 		return err
@@ -132,7 +147,9 @@ func (c *certs) loadLocked() error {
 	if err != nil {
 		return err
 	}
-	c.current, c.modTime, c.checked = &pair, st.ModTime(), c.now()
+	if c.current == nil || !slices.EqualFunc(c.current.Certificate, pair.Certificate, bytes.Equal) { // callers compare pointers
+		c.current = &pair
+	}
 	return nil
 }
 
@@ -145,25 +162,20 @@ func (c *certs) lmtpClients() func() *x509.CertPool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		a := &c.clients
-		if now := c.now(); now.Sub(a.checked) > time.Minute {
-			a.checked = now
-			if st, err := c.fs.Stat(a.file); err == nil && !st.ModTime().Equal(a.modTime) {
-				if err := c.loadClientsLocked(); err != nil {
-					c.log.Warn("cannot load the new LMTP client CAs; keeping the old ones", "file", a.file, "err", err)
-				}
+		if c.now().Sub(a.checked) > time.Minute {
+			if err := c.loadClientsLocked(); err != nil {
+				c.log.Warn("cannot load the new LMTP client CAs; keeping the old ones", "file", a.file, "err", err)
 			}
 		}
 		return a.pool
 	}
 }
 
-func (c *certs) loadClientsLocked() error {
+func (c *certs) loadClientsLocked() (err error) {
 	const maxSize = 1 << 20 // bytes
 	a := &c.clients
-	st, err := c.fs.Stat(a.file)
-	if err != nil {
-		return err
-	}
+	a.checked = c.now()
+	defer func() { a.failure = err }()
 	text, err := durable.ReadFile(c.fs, a.file, maxSize)
 	if err != nil {
 		return err
@@ -172,7 +184,7 @@ func (c *certs) loadClientsLocked() error {
 	if !pool.AppendCertsFromPEM(listfile.Text(text)) {
 		return covey.Errorf(covey.Invalid, "the file contains no certificate")
 	}
-	a.pool, a.modTime, a.checked = pool, st.ModTime(), c.now()
+	a.pool = pool
 	return nil
 }
 

@@ -2,8 +2,10 @@ package node
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"strings"
@@ -11,7 +13,9 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/folder"
 )
 
@@ -180,5 +184,42 @@ func TestReplacedAuthoritiesAreRead(t *testing.T) {
 	cfg.TLS.LMTPClients = ""
 	if c, err := openCerts(f, cfg, log.logger()); err != nil || c.lmtpClients() != nil {
 		t.Errorf("without the key: %v, and there are authorities", err)
+	}
+}
+
+func TestFailedReloadIsAWarning(t *testing.T) {
+	t.Parallel()
+	f := certFolder(t)
+	source, err := openCerts(f, config(f.Dir), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := config(t.TempDir())
+	cfg.TLS = TLSConfig{Cert: source.cert, Key: source.key, LMTPClients: f.Path("clients.pem")}
+	if err := os.Link(source.cert, cfg.TLS.LMTPClients); err != nil {
+		t.Fatal(err)
+	}
+	n := run(t, cfg)
+	problemsAfterMove := func(from, to string) string {
+		if err := os.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+		n.certs.mu.Lock()
+		n.certs.checked = time.Time{}
+		n.certs.clients.checked = time.Time{}
+		n.certs.mu.Unlock()
+		status := call(t, n, ops.NodeStatus, admin.Empty{})
+		if got := status.Certificates[0]; got.Fingerprint != fmt.Sprintf("%x", sha256.Sum256(source.current.Leaf.Raw)) {
+			t.Errorf("the node presents %+v", got)
+		}
+		return strings.Join(status.Problems, "\n")
+	}
+	for _, file := range []string{cfg.TLS.Key, cfg.TLS.Cert, cfg.TLS.LMTPClients} {
+		if got := problemsAfterMove(file, file+".away"); !strings.Contains(got, file) || !strings.Contains(got, "next start will fail") {
+			t.Errorf("without %s: %q", file, got)
+		}
+		if got := problemsAfterMove(file+".away", file); strings.Contains(got, "cannot reload") {
+			t.Errorf("with %s back: %q", file, got)
+		}
 	}
 }

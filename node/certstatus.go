@@ -1,6 +1,8 @@
 package node
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"time"
 
@@ -25,6 +27,8 @@ func (n *Node) certificates() ([]admin.Certificate, []string) {
 	}
 	leaf := pair.Leaf
 	own.Issuer, own.Expires = leaf.Issuer.CommonName, leaf.NotAfter
+	own.Fingerprint = fmt.Sprintf("%x", sha256.Sum256(leaf.Raw))
+	problems = append(problems, c.reloadWarnings()...)
 	if i := slices.IndexFunc(list, func(e admin.Certificate) bool { return e.Name == name }); i >= 0 && !c.configured {
 		own.Renews, own.Error = list[i].Renews, list[i].Error
 		list = slices.Delete(list, i, i+1)

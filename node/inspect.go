@@ -34,6 +34,7 @@ func (c Config) Host() doctor.Host {
 		Name: c.Node.Hostname, Data: c.Node.Data, Cert: c.TLS.Cert, Key: c.TLS.Key, ACME: c.TLS.ACME,
 		Smarthost: c.Outbound.Smarthost, NoOutbound: c.Outbound.Disabled, DiskReserve: c.Limits.DiskReserve,
 		Clamd: c.Inbound.Clamd, MessageSize: c.Limits.MessageSize,
+		Files:     c.startupFiles(),
 		LacksJoin: c.foundsWhenEmpty(),
 		Resolver:  c.Outbound.NewResolver, Runs: func() bool { return Runs(c.Node.Data) },
 	}
@@ -42,4 +43,16 @@ func (c Config) Host() doctor.Host {
 		h.Listeners = append(h.Listeners, admin.Listen(l))
 	}
 	return h
+}
+
+// startupFiles returns the value of doctor.Host.Files.
+func (c Config) startupFiles() map[string]string {
+	files := map[string]string{"[tls] lmtp_clients": c.TLS.LMTPClients, "[cluster] secret_file": c.Cluster.SecretFile}
+	if c.TLS.ACME {
+		files["[tls] acme_ca_file"] = c.TLS.ACMECAFile
+	}
+	if c.Outbound.Smarthost != "" {
+		files["[outbound] password_file"] = c.Outbound.PasswordFile
+	}
+	return files
 }

@@ -36,6 +36,7 @@ func (c *doctorCmd) Run(ctx context.Context, io stdio) error {
 		defer client.Close()
 		checkNode(ctx, d, client)
 		d.CheckDNS(ctx, client, c.domains(ctx, d, client))
+		d.CheckFiles()
 		d.CheckCertificates()
 		d.CheckPorts()
 		d.CheckOutbound(ctx, c.Probe)
@@ -114,6 +115,7 @@ func checkConfig(d *doctor.Doctor, src configSource) (configSource, bool) {
 	} else if used.file != "" {
 		d.Add("config", admin.FindingOK, used.file+" is valid", "")
 	}
+	d.Host.Files["the configuration file"] = used.file
 	return src, true
 }
 

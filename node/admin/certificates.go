@@ -11,6 +11,8 @@ type Certificate struct {
 	Renews  time.Time         `json:"renews,omitzero"`  // the next order, or the retry of a failed one
 	Error   string            `json:"error,omitempty"`  // why the last order failed
 
+	Fingerprint string `json:"fingerprint,omitempty"` // SHA-256 in hex, for the certificate that the node presents by default
+
 	Domain    string `json:"domain,omitempty"`     // for the name of a hostname route: its domain
 	AwaitsDNS bool   `json:"awaits_dns,omitempty"` // such a name is not ordered or renewed until it resolves to the cluster
 }

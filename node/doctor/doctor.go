@@ -30,6 +30,9 @@ type Host struct {
 	MessageSize int64          // the largest message, in bytes
 	LacksJoin   bool           // with an empty data directory, the node would create a new cluster
 
+	// Files has the paths of the other files that every start reads, by setting. A path may be empty.
+	Files map[string]string
+
 	Resolver func() (*mx.Resolver, error)
 	Runs     func() bool // whether a process has the data directory open
 }

@@ -7,3 +7,5 @@ import "errors"
 func clockSynchronized() (bool, error) { return false, errors.ErrUnsupported }
 
 func unsafeFileSystem(string) string { return "" }
+
+func runAs(unixUser, func()) bool { return false }

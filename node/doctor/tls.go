@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -17,6 +18,8 @@ const (
 	obtainAdvice = "under [tls], set acme = true to obtain a certificate automatically, or set cert and key; then restart the node"
 	acmeAdvice   = "make sure that the name resolves to this cluster and that port 80 or 443 is reachable from the Internet"
 )
+
+const expiryWarning = 7 * 24 * time.Hour
 
 // CheckCertificates checks that clients can trust the node's certificates.
 func (d *Doctor) CheckCertificates() {
@@ -36,7 +39,6 @@ func (d *Doctor) CheckCertificates() {
 
 // checkCertificate reports a certificate from the node's status.
 func (d *Doctor) checkCertificate(c admin.Certificate) {
-	const expiryWarning = 7 * 24 * time.Hour
 	subject, until := "the certificate for "+c.Name, c.Expires.UTC().Format(time.DateOnly)
 	renew := "renew it and replace the files in [tls] cert and key; the node reloads them within a minute"
 	if c.Source == admin.CertificateACME {
@@ -63,6 +65,11 @@ func (d *Doctor) checkCertificate(c admin.Certificate) {
 // checkCertificateFile verifies [tls] cert as a client would.
 func (d *Doctor) checkCertificateFile() {
 	file, host := d.Host.Cert, d.Host.Name
+	certReadable := d.checkReadable("certificate", "[tls] cert", file)
+	keyReadable := d.checkReadable("certificate", "[tls] key", d.Host.Key)
+	if !certReadable || !keyReadable {
+		return
+	}
 	pair, err := loadKeyPair(file, d.Host.Key)
 	if err != nil {
 		d.Add("certificate", admin.FindingProblem, fmt.Sprintf("cannot load %s: %v", file, err), "set [tls] cert and key to a matching pair of PEM files that the node's user can read")
@@ -77,7 +84,9 @@ func (d *Doctor) checkCertificateFile() {
 		d.Add("certificate", admin.FindingProblem, file+" is not valid before "+leaf.NotBefore.UTC().Format(time.RFC3339), "check this host's clock")
 		return
 	}
-	d.checkCertificate(admin.Certificate{Name: host, Source: admin.CertificateFile, Issuer: leaf.Issuer.CommonName, Expires: leaf.NotAfter})
+	if d.checkInUse(leaf) || leaf.NotAfter.Sub(d.Now) < expiryWarning {
+		d.checkCertificate(admin.Certificate{Name: host, Source: admin.CertificateFile, Issuer: leaf.Issuer.CommonName, Expires: leaf.NotAfter})
+	}
 	chain := x509.NewCertPool()
 	for _, der := range pair.Certificate[1:] {
 		if c, err := x509.ParseCertificate(der); err == nil {
@@ -87,6 +96,24 @@ func (d *Doctor) checkCertificateFile() {
 	if _, err := leaf.Verify(x509.VerifyOptions{Intermediates: chain, CurrentTime: d.Now}); errors.As(err, new(x509.UnknownAuthorityError)) {
 		d.Add("certificate", admin.FindingWarning, file+" is not signed by a CA that this host trusts", "include the intermediate certificates (fullchain.pem), unless your clients trust a private CA")
 	}
+}
+
+// checkInUse warns, and returns false, if a running node presents another certificate than leaf.
+func (d *Doctor) checkInUse(leaf *x509.Certificate) bool {
+	if d.Status == nil || len(d.Status.Certificates) == 0 {
+		return true
+	}
+	served := d.Status.Certificates[0]
+	same := served.Fingerprint == fmt.Sprintf("%x", sha256.Sum256(leaf.Raw))
+	if served.Fingerprint == "" { // an older node
+		same = served.Expires.Equal(leaf.NotAfter)
+	}
+	if !same {
+		d.Add("certificate", admin.FindingWarning,
+			fmt.Sprintf("%s is not in use: the node presents another certificate, which expires on %s", d.Host.Cert, served.Expires.UTC().Format(time.DateOnly)),
+			"if you changed [tls], restart the node; after a renewal, wait a minute or run `systemctl reload covey`")
+	}
+	return same
 }
 
 // loadKeyPair reads a certificate and its key as the node does.

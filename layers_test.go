@@ -108,6 +108,7 @@ var layers = map[string]int{
 	"node/internal/importjob":     11,
 	"node/internal/accountstate":  10,
 	"node/internal/naming":        10,
+	"node/internal/contents":      11,
 	"node/internal/shardview":     11,
 	"node/internal/transfers":     11,
 	"node/internal/accountdata":   12,

@@ -11,7 +11,7 @@ import (
 )
 
 // Check verifies the database and the directory's invariants, and returns an error for each
-// violation. While it runs, it blocks changes and any lookups that miss the cache.
+// violation. While it runs, it blocks changes and any lookups that miss the cache; see Inspector.
 func (s *State) Check(ctx context.Context) []error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -22,14 +22,14 @@ func (s *State) Check(ctx context.Context) []error {
 	defer s.db.conn.SetInterrupt(nil)
 	var found []error
 	report := func(format string, args ...any) { found = append(found, fmt.Errorf(format, args...)) }
-	if err := s.checkTables(report); err != nil {
+	if err := s.checkTables(s.newAddressCheck(), report); err != nil {
 		report("check directory: %w", err)
 	}
 	return found
 }
 
 // checkTables calls report for each violation. The caller must hold mu.
-func (s *State) checkTables(report func(format string, args ...any)) error {
+func (s *State) checkTables(addresses addressCheck, report func(format string, args ...any)) error {
 	err := s.db.query("PRAGMA integrity_check(20)", nil, func(q *sqlite.Stmt) error {
 		if line := q.ColumnText(0); line != "ok" {
 			report("database: %s", line)
@@ -64,7 +64,7 @@ func (s *State) checkTables(report func(format string, args ...any)) error {
 	if err := s.checkCounts(report); err != nil {
 		return err
 	}
-	if err := s.checkAddresses(report); err != nil {
+	if err := addresses.run(s.db, report); err != nil {
 		return err
 	}
 	if err := s.checkKeys(report); err != nil {
@@ -89,27 +89,6 @@ func (s *State) checkTables(report func(format string, args ...any)) error {
 		return err
 	}
 	return s.checkCluster(report)
-}
-
-// checkAddresses compares the address cache with the database.
-func (s *State) checkAddresses(report func(format string, args ...any)) error {
-	s.viewMu.Lock()
-	complete, inMemory := s.addresses.complete, s.addresses.young.n
-	s.viewMu.Unlock()
-	onDisk := 0
-	err := s.db.eachAddress(func(domain int64, local string, e entry) {
-		onDisk++
-		s.viewMu.Lock()
-		cached, known := s.addresses.get(domain, local)
-		s.viewMu.Unlock()
-		if known && cached != e {
-			report("address %.64q of domain %d differs between memory and disk", local, domain)
-		}
-	})
-	if complete && onDisk != inMemory {
-		report("%d addresses on disk, but %d in memory", onDisk, inMemory)
-	}
-	return err
 }
 
 func (s *State) checkAccounts(report func(format string, args ...any)) error {

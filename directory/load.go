@@ -90,11 +90,14 @@ func (db *database) loadAddresses(a *addressCache, accounts int64) error {
 	})
 }
 
+// The queries whose rows scanEntry decodes.
+const (
+	selectAccountEntries = "SELECT domain, local, origin, id, shard, quota, created, disabled, migrating FROM account"
+	selectAliasEntries   = "SELECT DISTINCT domain, local, origin, 0 FROM alias"
+)
+
 func (db *database) eachAddress(f func(domain int64, local string, e entry)) error {
-	for _, q := range []string{
-		"SELECT domain, local, origin, id, shard, quota, created, disabled, migrating FROM account",
-		"SELECT DISTINCT domain, local, origin, 0 FROM alias",
-	} {
+	for _, q := range []string{selectAccountEntries, selectAliasEntries} {
 		err := db.query(q, nil, func(q *sqlite.Stmt) error {
 			f(q.ColumnInt64(0), q.ColumnText(1), scanEntry(q))
 			return nil

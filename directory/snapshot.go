@@ -35,6 +35,7 @@ func (s *State) Snapshot() (snapshot.Snapshot, error) {
 // contains the complete state. The file is not modified until the copy has finished. The caller
 // must hold mu.
 func (s *State) beginCopy(n uint64) (snapshot.Copy, error) {
+	s.inspection.Yield()
 	index, err := s.checkpointLocked()
 	if err != nil {
 		return snapshot.Copy{}, err

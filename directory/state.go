@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/inspect"
 	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/internal/runhash"
@@ -79,6 +80,8 @@ type State struct {
 	dumpVersion uint64    // the running hash at some index since which only the head of a dump has changed
 
 	lastRemoval uint64 // no account has become retained after this index
+
+	inspection inspect.Slot // the copy that is being checked or digested
 
 	copies    snapshot.Copies // snapshots being read by other nodes
 	restoring *restorer       // the restore in progress, or nil
@@ -282,6 +285,9 @@ func (s *State) apply(cmds []seglog.Command) []any {
 		if s.failed != nil {
 			panic(fmt.Errorf("directory: apply command %d: %w", c.Index, s.failed))
 		}
+		if marked := s.inspection.MarkedBy(c.Data); marked != nil {
+			marked.Start(Inspector{s}.original())
+		}
 	}
 	return results
 }
@@ -467,7 +473,7 @@ func (s *State) Close() error {
 	if s.closed {
 		return nil
 	}
-	err = errors.Join(err, s.copies.Close())
+	err = errors.Join(err, s.copies.Close(), s.inspection.Discard())
 	if s.failed == nil {
 		_, cerr := s.checkpointLocked()
 		err = errors.Join(err, cerr)

@@ -25,6 +25,9 @@ func (s *State) Vacuum(ctx context.Context) error {
 }
 
 func (s *State) vacuumLocked(ctx context.Context) error {
+	if err := s.inspection.Discard(); err != nil { // the copy has the deleted rows too
+		return err
+	}
 	if s.db.source.Copying() { // a checkpoint would leave the file as it is
 		return covey.Errorf(covey.InUse, "a snapshot is being copied")
 	}

@@ -43,7 +43,7 @@ func (n *Node) startAdmin(context.Context) error {
 		Shards: e.shards, Mailboxes: e.mailboxes, Queue: n.queue, Record: n.mailLog, Logon: n.logon, History: n.history, Reopen: n.outbound.Reopen,
 		ReleaseStalled: n.outbound.ReleaseStalled, Spam: e.spam,
 		Keys: n.keys, Accounts: n.accounts, SSO: n.sso, Backups: n.backups, Sources: n.sourceAddrs, Resolver: n.newResolver, Smarthost: n.cfg.Outbound.Smarthost,
-		ACME: n.acme, Certificates: n.certificates, Endpoint: n.endpoint, Compaction: n.compactionTarget(),
+		ACME: n.acme, Certificates: n.certificates, Endpoint: n.endpoint, Compaction: n.compactionTarget(), Databases: e.databases,
 		Version: n.cfg.Version, Hostname: n.cfg.Node.Hostname, Started: n.started, Load: n.load, DiskUsage: n.diskUsage,
 		Full: n.disk.fullSince, Listening: func() []admin.Listen { return adminListeners(n.Listening()) }, Ready: n.readyErr, Check: n.check, Recover: n.agent.Recover, Logger: n.cfg.Logger,
 	})

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/folder"
+	"github.com/covey-mail/covey/node/internal/contents"
 	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
@@ -97,8 +99,8 @@ func (c *checker) checkLogContinuity(name string, st interface{ Applied() uint64
 // check is Check for a running node. It verifies only the parts of the log that message bodies and
 // groups still refer to; older records need an offline check.
 func (n *Node) check(ctx context.Context) admin.CheckResult {
-	c := checker{ctx: ctx, repair: n.engine.scrubber.Suspect}
-	c.problems("directory", n.engine.state.Check(ctx))
+	c := checker{ctx: ctx, repair: n.engine.scrubber.Suspect, running: &n.engine.databases, log: n.log}
+	c.database("directory", covey.DirectoryShard, n.engine.state.Check)
 	for id := covey.ShardID(1); id <= n.engine.directory.Shards(); id++ {
 		if st, ok := n.engine.replicas.Get(id); ok {
 			c.shard(id, st, n.engine.log)
@@ -114,12 +116,30 @@ type checker struct {
 	ctx    context.Context
 	res    admin.CheckResult
 	repair func(covey.ShardID, covey.BodyID) // schedules the repair of a message body; nil when offline
+
+	running *contents.Local // nil when offline, like log
+	log     *slog.Logger
+}
+
+// database checks a database. On a running node it checks a copy if that fits, because inPlace
+// blocks the shard.
+func (c *checker) database(name string, id covey.ShardID, inPlace func(context.Context) []error) {
+	if c.running != nil {
+		found, err := c.running.Check(c.ctx, id)
+		if !errors.Is(err, covey.DiskFull) {
+			c.problems(name, append(found, err))
+			return
+		}
+		c.log.Warn("no disk space for a copy: the shard pauses while it is checked", "shard", uint32(id), "err", err)
+		c.res.Warnings = append(c.res.Warnings, name+": not enough disk space for a copy of the database, so it was paused while it was checked")
+	}
+	c.problems(name, inPlace(c.ctx))
 }
 
 func (c *checker) shard(id covey.ShardID, st storage.State, log *seglog.Log) {
 	name := fmt.Sprintf("shard %d", id)
 	c.res.Shards++
-	c.problems(name, st.Check(c.ctx))
+	c.database(name, id, st.Check)
 	bad := storage.CheckBodies(c.ctx, st, log)
 	c.problems(name, bad)
 	for _, err := range bad {

@@ -22,7 +22,7 @@ var notRaced = map[string][]string{
 		admin.DanglingList, admin.BackupShow, admin.BackupBegin, admin.BackupClusters, admin.BackupRuns, admin.BackupKeys,
 		admin.CompactStatus, admin.UserLeaving, admin.OIDCShow, admin.AccountsShow, admin.AccountsTry, admin.UserMoving,
 		admin.RebalancePlan, admin.RebalanceStatus, admin.TokenList, admin.RouteList, admin.RouteTest, admin.SecretList,
-		admin.UserReview, admin.Compare, admin.NodeStatus, admin.DiagnoseNode, admin.NodeCheck, admin.NodeLoss,
+		admin.UserReview, admin.Compare, admin.CompareContents, admin.NodeStatus, admin.DiagnoseNode, admin.NodeCheck, admin.NodeLoss,
 		admin.SwitchStatus, admin.UserInShard,
 	},
 	"changes the nodes that the test runs through, or needs a pair or a lost quorum": {

@@ -22,6 +22,7 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/node/internal/contents"
 	"github.com/covey-mail/covey/node/internal/lineage"
 	"github.com/covey-mail/covey/node/internal/quotawarn"
 	"github.com/covey-mail/covey/node/quota"
@@ -39,6 +40,7 @@ type engine struct {
 	state       *directory.State
 	directory   *directory.Service
 	replicas    *cluster.Replicas
+	databases   contents.Local
 	shards      *route.Shards // routes requests to shards on any node
 	mailboxes   *mailbox.Service
 	collections *collection.Service
@@ -148,8 +150,9 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 	if err := n.sys.FS.MkdirAll(n.dataDir.Path("shards"), 0o700); err != nil {
 		return fmt.Errorf("create the shards directory: %w", err)
 	}
+	fits := func(bytes int64) bool { return bytes <= n.disk.spare() }
 	e.replicas = cluster.NewReplicas(cluster.ReplicasConfig{
-		Folder: n.dataDir, Log: e.log, Host: e.host, VFS: n.sys.VFS, Logger: n.log, Fits: func(bytes int64) bool { return bytes <= n.disk.spare() },
+		Folder: n.dataDir, Log: e.log, Host: e.host, VFS: n.sys.VFS, Logger: n.log, Fits: fits,
 		CacheBytes: sizes.shardCache, Mailboxes: sizes.mailboxes,
 		Changed: func(shard covey.ShardID, account covey.AccountID, box covey.MailboxID) {
 			if box == storage.LessonsChanged {
@@ -168,6 +171,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 			e.quota.Touch(shard, account)
 		},
 	})
+	e.databases = contents.Local{Directory: e.state, Replicas: e.replicas, Host: e.host, Level: n.sys.Level, Fits: fits}
 	e.shards = route.NewShards(route.Config{
 		Self: n.dataDir.ID, Table: n.table, Groups: e.host, Local: e.replicas.Reader, Call: n.links.Propose, Sort: n.newFilterer().Sort,
 		Admit:    n.admitToShard,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/bytesize"
+	"github.com/covey-mail/covey/internal/inspect"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -110,6 +111,7 @@ func (n *Node) unerasedCopies() (skipped []string, err error) {
 	current := make(map[string]bool)
 	for _, db := range n.erasables() {
 		current[db.path], current[db.path+"-wal"] = true, true
+		current[db.path+inspect.Suffix] = true // the vacuum removed any copy that is older
 	}
 	for _, dir := range []string{n.dataDir.Path(), n.dataDir.Path("shards")} {
 		entries, err := n.sys.FS.ReadDir(dir)

@@ -32,7 +32,7 @@ import (
 var operatorOperations = []string{
 	admin.DomainAdd, admin.DomainRemove, admin.DomainRequire, admin.UserInShard, admin.RestoreAccount, admin.UserMove, admin.UserMoving,
 	admin.AccountsShow, admin.AccountsSet, admin.AccountsTry, admin.SpamStatus, admin.SpamTrain, admin.SpamLearn, admin.SpamReset,
-	admin.SendingSetLimits, admin.QueueHold, admin.QueueReplies, admin.NodeStatus, admin.NodeHealth, admin.NodeCheck, admin.Compare,
+	admin.SendingSetLimits, admin.QueueHold, admin.QueueReplies, admin.NodeStatus, admin.NodeHealth, admin.NodeCheck, admin.Compare, admin.CompareContents,
 	admin.DanglingList, admin.DiagnoseNode, admin.StatsHistory, admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, admin.NodeGiveUp, admin.NodeLoss,
 	admin.ClusterSet, admin.ClusterRecover, admin.ClusterRenew, admin.ClusterRestored, admin.ShardRecreate, admin.SecretList, admin.SecretRotate,
 	admin.ClusterSwitch, admin.ClusterPair, admin.ClusterFinalize, admin.SwitchStatus,

@@ -121,7 +121,7 @@ var withoutAccount = slices.Concat(
 	// These act on nodes or the cluster.
 	[]string{
 		admin.NodeStatus, admin.NodeHealth, admin.NodeCheck, admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, admin.NodeGiveUp,
-		admin.NodeLoss, admin.DiagnoseNode, admin.StatsHistory, admin.Compare, admin.SpamStatus, admin.SecretList, admin.SecretRotate,
+		admin.NodeLoss, admin.DiagnoseNode, admin.StatsHistory, admin.Compare, admin.CompareContents, admin.SpamStatus, admin.SecretList, admin.SecretRotate,
 		admin.ClusterSet, admin.ClusterSwitch, admin.ClusterPair, admin.ClusterFinalize, admin.ClusterRecover, admin.ClusterRenew, admin.ClusterRestored,
 		admin.SwitchStatus, admin.ShardRecreate, admin.CompactStart, admin.CompactStop, admin.CompactStatus,
 		admin.RebalancePlan, admin.RebalanceStatus, admin.RebalanceStart, admin.RebalanceStop, admin.BackupShow, admin.BackupBegin,

@@ -94,7 +94,9 @@ func invariants() []invariant {
 }
 
 func (d *database) check(ctx context.Context, m *machine) []error {
-	d.flush(m)
+	if !d.readOnly {
+		d.flush(m)
+	}
 	var v violations
 	for q := d.query("PRAGMA integrity_check"); q.next(); {
 		if s := q.textAt(0); s != "ok" {

@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/inspect"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/snapshot"
 	"github.com/covey-mail/covey/storage/seglog"
@@ -143,6 +145,8 @@ type shard struct {
 
 	copies    snapshot.Copies // snapshots being read by other nodes
 	restoring *restorer       // the restore in progress, or nil
+
+	inspection inspect.Slot // the copy that is being checked or digested
 }
 
 func newShard(cfg Config, m *machine) *shard {
@@ -236,6 +240,9 @@ func (s *shard) applyOne(c seglog.Command) (*Result, []touch) {
 		panic(s.broken)
 	}
 	s.broken = nil
+	if marked := s.inspection.MarkedBy(c.Data); marked != nil {
+		marked.Start(inspector{s}.original())
+	}
 	return r, s.m.touched
 }
 
@@ -353,7 +360,7 @@ func (s *shard) Close() error {
 		return nil
 	}
 	s.closed = true
-	if err := s.copies.Close(); err != nil {
+	if err := errors.Join(s.copies.Close(), s.inspection.Discard()); err != nil {
 		s.cfg.Logger.Warn("cannot remove temporary snapshot files; they will be removed at the next start", "error", err)
 	}
 	_, err := s.checkpoint()

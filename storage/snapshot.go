@@ -35,6 +35,7 @@ func (s *shard) Snapshot() (snapshot.Snapshot, error) {
 // beginCopy starts snapshot number n. It first runs a checkpoint, so that the database file
 // contains the complete state. The file is not modified again until the copy has finished.
 func (s *shard) beginCopy(d *database, n uint64) (snapshot.Copy, error) {
+	s.inspection.Yield()
 	if _, err := s.checkpoint(); err != nil {
 		return snapshot.Copy{}, err
 	}

@@ -94,7 +94,8 @@ type State interface {
 	// installed. The caller must not modify it.
 	Installed() []byte
 
-	// Check verifies the shard's invariants and returns each violation.
+	// Check verifies the shard's invariants and returns each violation. It blocks the shard
+	// meanwhile; see Inspect.
 	Check(ctx context.Context) []error
 
 	// Close checkpoints and releases all resources. It is idempotent.

@@ -39,6 +39,9 @@ type vacuum struct {
 func (v *vacuum) run(ctx context.Context) error {
 	v.s.writeMu.Lock()
 	defer v.s.writeMu.Unlock()
+	if err := v.s.inspection.Discard(); err != nil { // the copy has the deleted rows too
+		return err
+	}
 	if err := v.begin(); err != nil {
 		return err
 	}

@@ -17,17 +17,31 @@ import (
 
 type checkCmd struct {
 	dataFlags
-	Cluster bool `help:"Instead of checking the data directory, compare the replicas of every shard with each other. Requires a running node."`
+	Cluster  bool `help:"Instead of checking the data directory, compare the replicas of every shard with each other. Requires a running node."`
+	Contents bool `help:"With --cluster, compare what the replicas have stored, and not only which commands they have applied. Reads every database."`
 }
 
 // Help implements kong.HelpProvider.
 func (checkCmd) Help() string {
-	return `On a running node, each shard pauses while its database is checked: it neither accepts nor serves mail, for a time in proportion to its messages. Choose a quiet time, or stop one node of a cluster and check it offline. This does not apply to --cluster.`
+	return `A running node checks a temporary copy of each database, and keeps serving mail. If there is no disk space for a copy, it warns, and the shard pauses while its database is checked.
+
+--contents needs space for such a copy on every node. The exit status is 1 if replicas differ or one could not be compared, except that a node with an older version is only reported as not compared.`
+}
+
+// Validate is called by kong.
+func (c *checkCmd) Validate() error {
+	if c.Contents && !c.Cluster {
+		return errors.New("--contents requires --cluster")
+	}
+	return nil
 }
 
 // Run checks the data directory. If a node is running on it, the node does the check.
 func (c *checkCmd) Run(ctx context.Context, io stdio) error {
-	if c.Cluster {
+	switch {
+	case c.Contents:
+		return c.compareContents(ctx, io)
+	case c.Cluster:
 		return c.compare(ctx, io)
 	}
 	dir, err := c.dir()
@@ -37,7 +51,7 @@ func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("data directory %s does not exist", dir)
 	}
-	res, err := c.check(ctx, io, dir)
+	res, err := c.check(ctx, dir)
 	if err != nil {
 		return err
 	}
@@ -46,6 +60,9 @@ func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 			return err
 		}
 	} else {
+		for _, w := range res.Warnings {
+			io.warn("%s", w)
+		}
 		fmt.Fprintf(io.out, "%s, %s of messages checked\n", plural(res.Shards, "shard"), formatSize(res.LiveBytes))
 		for _, p := range res.Problems {
 			fmt.Fprintln(io.out, p)
@@ -57,14 +74,11 @@ func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 	return nil
 }
 
-func (c *checkCmd) check(ctx context.Context, io stdio, dir string) (admin.CheckResult, error) {
+func (c *checkCmd) check(ctx context.Context, dir string) (admin.CheckResult, error) {
 	cfg := node.DefaultConfig(dir, 0)
 	res, err := node.Check(ctx, cfg)
 	if !errors.Is(err, node.ErrLocked) {
 		return res, err
-	}
-	if !c.JSON {
-		io.warn("the node is running: each shard pauses, and neither accepts nor serves mail, while its database is checked")
 	}
 	client := admin.NewClient(filepath.Clean(dir))
 	defer client.Close()
@@ -88,15 +102,15 @@ func (c *checkCmd) compare(ctx context.Context, io stdio) error {
 	return comparisonError(list)
 }
 
-// comparisonError returns nil only if every replica of every shard was compared and all of them
-// match.
+// comparisonError returns nil only if every replica of every shard was compared or skipped, and all
+// of them match.
 func comparisonError(list []admin.Comparison) error {
 	differ, incomplete := 0, 0
 	for _, s := range list {
 		if s.Differ {
 			differ++
 		}
-		if len(s.Replicas) == 0 || slices.ContainsFunc(s.Replicas, func(r admin.ComparedReplica) bool { return r.Error != "" }) {
+		if len(s.Replicas) == 0 || slices.ContainsFunc(s.Replicas, func(r admin.ComparedReplica) bool { return r.Error != "" && !r.Skipped }) {
 			incomplete++
 		}
 	}
@@ -117,6 +131,8 @@ func comparedRows(list []admin.Comparison) (rows [][]string) {
 		for _, r := range s.Replicas {
 			hash, state := r.Hash, "ok"
 			switch {
+			case r.DiffersIn != "":
+				state = "DIFFERS in " + r.DiffersIn
 			case r.Differs:
 				state = "DIFFERS"
 			case r.Error != "":

@@ -28,6 +28,9 @@ const (
 	NoQuorum = "no quorum"
 )
 
+// UnknownMethod is part of the error with which a node rejects a call that it has no handler for.
+const UnknownMethod = "does not know method"
+
 const (
 	// WrongProof is the reason that the login history stores for a wrong password in SCRAM.
 	WrongProof = "wrong SCRAM proof"

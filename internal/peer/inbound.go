@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/fixedtext"
 )
 
 // An inbound is a link that a peer dialed. It carries the peer's requests and our responses.
@@ -143,7 +144,7 @@ func (in *inbound) call(h header, req []byte) error {
 	case in.n.stopping.Load():
 		return in.reject(h, "node %s is stopping", in.n.cfg.Node)
 	case f == nil:
-		return in.reject(h, "node %s does not know method %d", in.n.cfg.Node, h.code)
+		return in.reject(h, "node %s "+fixedtext.UnknownMethod+" %d", in.n.cfg.Node, h.code)
 	case !in.p.slots.enter(len(req)):
 		in.n.cfg.Metrics.rejected.Inc()
 		return in.reject(h, "node %s is handling too many calls from node %s", in.n.cfg.Node, in.p.id)

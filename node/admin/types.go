@@ -559,14 +559,19 @@ type CheckResult struct {
 	Shards    int      `json:"shards"`
 	LiveBytes int64    `json:"live_bytes"` // bytes of messages read and verified against their checksums
 	Problems  []string `json:"problems"`
+	Warnings  []string `json:"warnings,omitempty"` // about how the check ran, not about the data
 }
 
-// A Comparison compares the running state hashes of a shard's replicas at one log index.
+// A Comparison compares the running state hashes of a shard's replicas, or the digests of their
+// contents, at one log index.
 type Comparison struct {
 	Shard    covey.ShardID     `json:"shard"`
 	Index    uint64            `json:"index"` // 0 if no replica responded
 	Differ   bool              `json:"differ"`
 	Replicas []ComparedReplica `json:"replicas"`
+
+	// NoMajority is set by CompareContents if the replicas differ and it cannot tell which is wrong.
+	NoMajority bool `json:"no_majority,omitempty"`
 }
 
 // A ComparedReplica is one replica in a Comparison.
@@ -575,6 +580,12 @@ type ComparedReplica struct {
 	Hash    string `json:"hash,omitempty"` // in hex
 	Differs bool   `json:"differs,omitempty"`
 	Error   string `json:"error,omitempty"` // why it was not compared
+
+	// Only CompareContents sets the following.
+	Hostname  string `json:"hostname,omitempty"`
+	State     string `json:"state,omitempty"`      // such as ContentsOK
+	DiffersIn string `json:"differs_in,omitempty"` // the kinds of data, separated by commas
+	Skipped   bool   `json:"skipped,omitempty"`    // Error is not a failure, as when the node runs an older version
 }
 
 // Secret returns the password in the form that the directory accepts: either the hash, or the

@@ -63,6 +63,7 @@ const (
 	MethodCompact         = peer.FirstBulk + 11            // starts, stops or shows the job of the node; see node/internal/compaction
 	MethodImportJob       = peer.FirstBulk + 12            // the state of an import; see node/internal/importjob
 	MethodNearlyFull      = peer.FirstBulk + 13            // admin.NearlyFullRequest → admin.NearlyFull for the shards that the node leads, as JSON
+	MethodContents        = peer.FirstBulk + 14            // a step in comparing the contents of replicas; see node/internal/contents
 )
 
 // Kinds of one-way peer messages.

@@ -42,6 +42,7 @@ import (
 	"github.com/covey-mail/covey/node/doctor"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/compaction"
+	"github.com/covey-mail/covey/node/internal/contents"
 	"github.com/covey-mail/covey/node/internal/lifecycle"
 	"github.com/covey-mail/covey/node/internal/pickup"
 	"github.com/covey-mail/covey/node/internal/routes"
@@ -85,6 +86,7 @@ type Config struct {
 	Stats     *stats.Recorder
 
 	Compaction compaction.Local // what covey compact works on
+	Databases  contents.Local   // what covey check --contents reads
 
 	// Reopen resets the backoff for the domains, so that delivery is attempted even if their
 	// servers were unreachable a moment ago.

@@ -25,7 +25,7 @@ func (s *Server) table() []row {
 		routeOperations(s.routes),
 		secretOperations(s.secrets),
 		secureOperations(s.secure),
-		shardOperations(s.view),
+		shardOperations(s.view, s.contents),
 		spamOperations(s.spam),
 		statusOperations(s.status),
 		traceOperations(s.tracing),

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/autoconfig"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
@@ -11,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/aliases"
 	"github.com/covey-mail/covey/node/internal/backupadmin"
 	"github.com/covey-mail/covey/node/internal/compaction"
+	"github.com/covey-mail/covey/node/internal/contents"
 	"github.com/covey-mail/covey/node/internal/dnscheck"
 	"github.com/covey-mail/covey/node/internal/domains"
 	"github.com/covey-mail/covey/node/internal/holds"
@@ -44,6 +46,7 @@ import (
 // use only those before it, except through the lifecycle steps.
 type services struct {
 	peers       *peers.Client
+	contents    *contents.Service
 	view        *shardview.Service
 	transfers   *transfers.Service
 	dns         *dnscheck.Checker
@@ -85,6 +88,14 @@ func (s *Server) addSharedServices(cfg Config) {
 		Hostname:  cfg.Hostname,
 		Links:     cfg.Links,
 		Directory: cfg.Directory,
+	})
+	s.contents = contents.New(contents.Config{ // must precede the view
+		Self:      cfg.Folder.ID,
+		Local:     cfg.Databases,
+		Directory: cfg.Directory,
+		Shards:    cfg.Shards,
+		Peers:     s.peers,
+		Members:   func(ctx context.Context, id covey.ShardID) []covey.NodeID { return s.view.NodesOf(ctx, id) },
 	})
 	s.view = shardview.New(shardview.Config{
 		Self:      cfg.Folder.ID,

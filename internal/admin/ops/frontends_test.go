@@ -31,7 +31,7 @@ var gaps = []struct {
 		"ClusterRecover ClusterRenew ShardRecreate NodeGiveUp"},
 	{both, "decides who can log in, so a mistake would lock out the administrator who has to undo it",
 		"AccountsShow AccountsSet AccountsTry OIDCShow OIDCSet OIDCRemove UserLink UserUnlink"},
-	{both, "reads all stored mail, which can take hours", "NodeCheck Compare"},
+	{both, "reads all stored mail, which can take hours", "NodeCheck Compare CompareContents"},
 	{both, "gives rights to the users of the host, so it needs access to the host", "HostMailEnable HostMailDisable"},
 	{both, "the CLI's probe; remote monitoring uses the HTTP health checks of the metrics listener", "NodeHealth"},
 	{both, "shows progress on a terminal; the API's move returns when it is complete", "UserMoving"},

@@ -113,6 +113,7 @@ const (
 	StatsHistory    Op[admin.HistoryRequest, admin.History]         = admin.StatsHistory
 	NodeCheck       Op[admin.Empty, admin.CheckResult]              = admin.NodeCheck
 	Compare         Op[admin.Empty, []admin.Comparison]             = admin.Compare
+	CompareContents Op[admin.Empty, []admin.Comparison]             = admin.CompareContents
 	NodeDrain       Op[admin.NodeRequest, admin.NodeMove]           = admin.NodeDrain
 	NodeRemove      Op[admin.NodeRequest, admin.NodeMove]           = admin.NodeRemove
 	NodeReplace     Op[admin.NodeRequest, admin.NodeMove]           = admin.NodeReplace

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/compare"
+	"github.com/covey-mail/covey/node/internal/peers"
 )
 
 const (
@@ -47,6 +48,16 @@ func markStopped(c *admin.Comparison, sh admin.Shard) {
 			c.Replicas[i].Error = "stopped: " + sh.Stopped
 		}
 	}
+}
+
+// NodesOf returns the nodes that have a replica of a shard, according to its leader if possible.
+func (s *Service) NodesOf(ctx context.Context, id covey.ShardID) []covey.NodeID {
+	leaderCtx, cancel := context.WithTimeout(ctx, peers.Timeout)
+	defer cancel()
+	if nodes, err := s.cfg.Member.ShardMembers(leaderCtx, id); err == nil {
+		return nodes
+	}
+	return members(s.All(ctx)[id])
 }
 
 // members returns the nodes that have a replica of the shard. If no node reported the replicas, it

@@ -1,0 +1,52 @@
+package contents
+
+import (
+	"context"
+	"errors"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/inspect"
+	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/replica"
+	"github.com/covey-mail/covey/storage"
+)
+
+// Local gives access to the databases of this node. All fields are required.
+type Local struct {
+	Directory *directory.State
+	Replicas  *cluster.Replicas
+	Host      *replica.Host
+	Level     uint32                 // the highest cluster level that this node supports
+	Fits      func(bytes int64) bool // reports whether there is disk space for a copy
+}
+
+func (l Local) database(id covey.ShardID) (inspect.Database, error) {
+	if id == covey.DirectoryShard {
+		return directory.Inspector{State: l.Directory}, nil
+	}
+	st, ok := l.Replicas.Get(id)
+	if !ok {
+		return nil, covey.Errorf(covey.NotFound, "the node has no replica of shard %d", id)
+	}
+	return storage.Inspect(st)
+}
+
+// Check verifies a copy of a shard's database; see inspect.Check.
+func (l Local) Check(ctx context.Context, id covey.ShardID) ([]error, error) {
+	db, err := l.database(id)
+	if err != nil {
+		return nil, err
+	}
+	found, err := inspect.Check(ctx, db, l.Fits)
+	l.recoverIfFull(ctx, id, err)
+	return found, err
+}
+
+// recoverIfFull handles the error of a copy. If its checkpoint failed, the state rejects reads until
+// the Raft host recovers it, which the host does when its own checkpoint fails.
+func (l Local) recoverIfFull(ctx context.Context, id covey.ShardID, err error) {
+	if errors.Is(err, covey.DiskFull) {
+		_ = l.Host.Checkpoint(ctx, id)
+	}
+}

@@ -49,7 +49,7 @@ func (i Inspector) Check(c *inspect.Copy) ([]error, error) {
 	report := func(format string, args ...any) { found = append(found, fmt.Errorf(format, args...)) }
 	err := c.Read(func(_ context.Context, conn *sqlite.Conn) error {
 		frozen.db = &database{conn: conn}
-		return frozen.checkTables(addresses, report)
+		return classifySnapshotError(frozen.checkTables(addresses, report))
 	})
 	if err != nil && covey.KindOf(err) != covey.Corrupt {
 		return nil, err // a query that was cut short looks like missing rows

@@ -15,6 +15,8 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/inspect"
+	"github.com/covey-mail/covey/internal/testenv/inspecttest"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -459,6 +461,10 @@ func checkFinds(t *testing.T, cmds []seglog.Command, damage, want string) {
 	}
 	if found := fmt.Sprint(s.Check(t.Context())); !strings.Contains(found, want) {
 		t.Errorf("Check = %s, want %q among it", found, want)
+	}
+	found, err := inspect.Check(t.Context(), Inspector{s}, inspecttest.Fits)
+	if !strings.Contains(fmt.Sprint(found, err), want) {
+		t.Errorf("check of a copy = %v, %v; want %q among it", found, err, want)
 	}
 }
 

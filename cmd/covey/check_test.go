@@ -24,6 +24,7 @@ func answers(t *testing.T, list []admin.Comparison) (dir string) {
 	}
 	mux := http.NewServeMux()
 	admin.Handle(mux, admin.Compare, func(context.Context, admin.Empty) ([]admin.Comparison, error) { return list, nil })
+	admin.Handle(mux, admin.CompareContents, func(context.Context, admin.Empty) ([]admin.Comparison, error) { return list, nil })
 	s := &http.Server{Handler: mux}
 	done := make(chan struct{})
 	go func() {

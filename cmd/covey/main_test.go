@@ -131,7 +131,7 @@ func TestCommands(t *testing.T) {
 			t.Errorf("status does not say %q:\n%s", want, text)
 		}
 	}
-	if got := covey(t, "", at("check")...); got.code != 0 || got.out != "2 shards, 0 B of messages checked\n" || !strings.Contains(got.err, "each shard pauses") {
+	if got := covey(t, "", at("check")...); got.code != 0 || got.out != "2 shards, 0 B of messages checked\n" || got.err != "" {
 		t.Errorf("check: %+v", got)
 	}
 	if res := decoded[admin.CheckResult](t, "", at("check")...); res.Shards != 2 || len(res.Problems) != 0 {

@@ -43,6 +43,13 @@ type Part struct {
 	Read func(*sqlite.Conn, *Rows) error
 }
 
+// Sum reads the rows of the part and returns their sum.
+func (p Part) Sum(conn *sqlite.Conn) (string, error) {
+	var rows Rows
+	err := p.Read(conn, &rows)
+	return fmt.Sprintf("%016x%016x", rows.sum[0], rows.sum[1]), err
+}
+
 // Select returns a part that consists of the rows of a query.
 func Select(name, sql string) Part { return Decoded(name, sql, nil) }
 
@@ -61,11 +68,11 @@ func (def Definition) Digest(c *Copy) (Digest, error) {
 	d := Digest{Version: def.Version, Parts: map[string]string{}}
 	err := c.Read(func(_ context.Context, conn *sqlite.Conn) error {
 		for _, part := range def.Parts {
-			var rows Rows
-			if err := part.Read(conn, &rows); err != nil {
+			sum, err := part.Sum(conn)
+			if err != nil {
 				return fmt.Errorf("read %s: %w", part.Name, err)
 			}
-			d.Parts[part.Name] = fmt.Sprintf("%016x%016x", rows.sum[0], rows.sum[1])
+			d.Parts[part.Name] = sum
 		}
 		return sqlitex.ExecuteTransient(conn, "SELECT applied, hash FROM meta", &sqlitex.ExecOptions{ResultFunc: func(q *sqlite.Stmt) error {
 			d.Index = uint64(q.ColumnInt64(0))

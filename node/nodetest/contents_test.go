@@ -139,3 +139,43 @@ func TestCheckWithoutSpaceForCopy(t *testing.T) {
 		expectContents(t, n, 1, onNode(n.Name(), admin.ContentsNotCompared))
 	})
 }
+
+// A pair cannot tell which node is wrong, and the operator can keep either.
+func TestContentsOfPairDiffer(t *testing.T) {
+	servertest.TakesLong(t)
+	beside(t)
+	for _, keepStandby := range []bool{false, true} {
+		simtime.Test(t, func(t *testing.T) {
+			p := newSplitPair(t, nil)
+			p.survivor.Stop()
+			execute(t, filepath.Join(p.survivor.Config.Node.Data, "directory.db"), "UPDATE account SET created = 1")
+			p.survivor.Start()
+			paired(p.Cluster, p.old, p.survivor)
+			if s := MustRun(t, p.old, ops.CompareContents, admin.Empty{})[0]; !s.Differ || !s.NoMajority {
+				t.Errorf("got %+v, want a difference without a majority", s)
+			}
+			kept, rebuilt := p.old, p.survivor
+			if keepStandby {
+				kept, rebuilt = rebuilt, kept
+			}
+			was := rebuilt.Name()
+			if keepStandby {
+				p.takeOver()
+			} else {
+				rebuilt.Stop()
+			}
+			rebuilt.Wipe()
+			rebuilt.Config.Cluster.Join = []string{kept.PeerAddr()}
+			rebuilt.Start()
+			p.WaitFor("the node is replaced", func() bool {
+				if keepStandby {
+					return true // the takeover has removed it
+				}
+				m, err := Run(t.Context(), kept, ops.NodeReplace, admin.NodeRequest{Node: was, By: rebuilt.Name()})
+				return err == nil && m.Done
+			})
+			paired(p.Cluster, kept, rebuilt)
+			expectContents(t, kept, 2, nil)
+		})
+	}
+}

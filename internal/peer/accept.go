@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -72,8 +73,9 @@ func (n *Net) accept(c *serve.Conn) {
 		defer stop()
 		defer sock.Close()
 		presented := n.identity.Load()
-		c, h, err := n.acceptHandshake(sock)
-		n.gate.leave(from)
+		leaveGate := sync.OnceFunc(func() { n.gate.leave(from) })
+		c, h, err := n.acceptHandshake(sock, leaveGate)
+		leaveGate()
 		if err != nil {
 			n.recordRefusal(serve.RemoteIP(sock), presented, err)
 			return
@@ -105,7 +107,7 @@ func (n *Net) recordRefusal(addr netip.Addr, presented *identity, err error) {
 
 // acceptHandshake authenticates an inbound connection and reads its hello. The reason for a
 // rejection is sent only if the peer has proved that it knows the cluster secret.
-func (n *Net) acceptHandshake(sock *socket) (*conn, hello, error) {
+func (n *Net) acceptHandshake(sock *socket, leaveGate func()) (*conn, hello, error) {
 	if err := sock.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return nil, hello{}, err
 	}
@@ -126,6 +128,7 @@ func (n *Net) acceptHandshake(sock *socket) (*conn, hello, error) {
 	err = n.admit(c)
 	if err == nil {
 		if err = n.prepare(c, h); err == nil {
+			leaveGate() // before the reply, which lets the peer dial its next connection
 			err = writeFrame(c, header{typ: frameReply}, nil)
 		}
 		if err == nil {

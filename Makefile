@@ -1,4 +1,4 @@
-# .ci/run runs build, test, check, chart, race-core, ci-scenarios and a short chaos run.
+# .ci/run runs build, test, check, chart, race-core, ci-scenarios, round-trip and a short chaos run.
 # make nightly runs those in full, and everything else that needs no Docker.
 export CGO_ENABLED ?= 0
 
@@ -188,14 +188,21 @@ chaos:
 
 # Needs root and the Git history: creates a cluster with each release in OLD, then
 # upgrades and grows it under load. For those that are also in OLD_PAIR, it then upgrades a pair.
-OLD ?= 7a86548 7a12bbb b97f8a6 3bd9d02
-OLD_PAIR ?= b97f8a6 3bd9d02
+OLD ?= 7a86548 7a12bbb b97f8a6 3bd9d02 ea13223a
+OLD_PAIR ?= b97f8a6 3bd9d02 ea13223a
 outgrow:
 	set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; for old in $(OLD); do \
 		echo "upgrading from $$old"; mkdir $$dir/$$old; git archive $$old | tar -x -C $$dir/$$old; \
 		go build -C $$dir/$$old -o covey ./cmd/covey; go run ./test/chaos -upgrade-from $$dir/$$old/covey $(CHAOS); \
 		case " $(OLD_PAIR) " in *" $$old "*) go run ./test/chaos -upgrade-from $$dir/$$old/covey $(CHAOS) -nodes 2;; esac; \
 	done
+
+# Needs root and the Git history: on one, two and three nodes under load, upgrades from a release,
+# goes back, upgrades again and finalizes. ROUND_TRIP_FROM is a commit hash or the path of a binary.
+ROUND_TRIP_FROM ?= ea13223a
+.PHONY: round-trip
+round-trip:
+	go run ./test/chaos -round-trip $(ROUND_TRIP_FROM) -rate 20 $(CHAOS)
 
 # Whether chaos would notice: a program with a planted bug each time, until it is
 # caught. MUTANTS='quorum-of-one local-uid' for some of them.
@@ -214,6 +221,6 @@ mutate:
 # Runs every step even if one fails. Fuzzing comes last because it takes hours.
 NIGHTLY_FUZZTIME ?= 10m
 nightly:
-	failed=0; for target in build test check chart race scenarios scenarios-long browsers pods-long model meetings faulty-imports bench-rows-short powercut chaos outgrow bench fuzz; do \
+	failed=0; for target in build test check chart race scenarios scenarios-long browsers pods-long model meetings faulty-imports bench-rows-short powercut chaos outgrow round-trip bench fuzz; do \
 		$(RECORD) $(MAKE) -k $$target ROUNDS=200 CHAOS='-for 30m' FUZZTIME=$(NIGHTLY_FUZZTIME) || failed=1; \
 	done; exit $$failed

@@ -28,7 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # make check compares the API with a released commit
+          fetch-depth: 0 # make check and make round-trip need released commits
           persist-credentials: false
       # The workspace belongs to the runner's user, not to root.
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"

@@ -17,7 +17,7 @@ import (
 func TestDomainSettingsSurviveRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	simtime.Test(t, func(t *testing.T) {
-		c := New(t, Options{Shards: 1})
+		c := New(t, Options{Shards: 2})
 		for range 3 {
 			n := c.Node()
 			n.Level = directory.LevelDomainSettings - 1
@@ -71,5 +71,6 @@ func TestDomainSettingsSurviveRollingUpgrade(t *testing.T) {
 			limits = admin.SendLimits{Hourly: value, Daily: value, Bounces: value}
 			expect("after concurrent changes")
 		}
+		expectContents(t, first, 3, nil)
 	})
 }

@@ -634,6 +634,7 @@ func TestUpgrade(t *testing.T) {
 	load.More(2)
 	load.Check()
 	load.NoFailures()
+	expectContents(t, c.nodes[0], 3, nil)
 }
 
 // Everybody has the directory: five nodes vote on it, more have a copy. What is

@@ -78,10 +78,13 @@ func newCluster(ctx context.Context, o options) (*cluster, error) {
 		if o.upgradeFrom != "" {
 			h.bin, h.env = o.upgradeFrom, c.settings(h.ip)
 		}
+		h.bin = cmp.Or(o.roundTrip, h.bin)
 		c.hosts = append(c.hosts, h)
 	}
-	if o.nodes == pairNodes { // as in the guide: one server, which another joins
+	if o.nodes <= pairNodes {
 		c.main().args = []string{"--secret-file", c.secret}
+	}
+	if o.nodes == pairNodes { // as in the guide: one server, which another joins
 		c.setJoin(c.standby(), peers[:1])
 	}
 	for _, h := range c.hosts {

@@ -3,6 +3,7 @@
 //
 //	chaos [-for 2m] [-seed N] [-nodes N] [-only F-02,P-09] [-state FILE]
 //	chaos -upgrade-from OLD_BINARY [-seed N] [-nodes 2]
+//	chaos -round-trip OLD_COMMIT_OR_BINARY [-seed N] [-nodes N]
 //
 // Each node has its own network namespace, and its data directory is on its own loop-mounted ext4
 // file system. The nodes and the clients share one bridge. The program re-executes itself in new
@@ -14,6 +15,7 @@
 // recover. The clients pause, and all mail is read and compared with the ledger of the replies they
 // received (ledger.go, verify.go). Each account's history is also checked for linearizability
 // (internal/testenv/history). Meanwhile, devices edit shared events and contacts (test/devices).
+// After the last round, the contents of all replicas are compared (contents.go).
 //
 // Without -nodes, two clusters run one after the other: three nodes, and then a pair with the faults
 // in pair.go. A long run adds those in history.go.
@@ -28,13 +30,16 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -63,6 +68,8 @@ type options struct {
 	untilBad  bool
 	// upgradeFrom is an older binary, and selects the scenario in outgrow.go.
 	upgradeFrom string
+	// roundTrip is an older commit or binary, and selects the scenario in trip.go.
+	roundTrip string
 }
 
 func (o *options) flags(fs *flag.FlagSet) {
@@ -75,6 +82,7 @@ func (o *options) flags(fs *flag.FlagSet) {
 	fs.IntVar(&o.shards, "shards", 8, "number of mailbox shards")
 	fs.IntVar(&o.users, "users", 0, "number of users (default: three per shard)")
 	fs.StringVar(&o.upgradeFrom, "upgrade-from", "", "instead of the faults, create the cluster with this older binary, upgrade it, and grow it to 8 nodes and 48 shards; with -nodes 2, only upgrade it")
+	fs.StringVar(&o.roundTrip, "round-trip", "", "instead of the faults, upgrade from this commit hash or binary, go back, upgrade again and finalize; without -nodes, on one, two and three nodes")
 	fs.IntVar(&o.rate, "rate", 40, "deliveries per second")
 	fs.StringVar(&o.dir, "dir", "", "directory for disks and logs (default: a temporary directory); removed if the run passes")
 	fs.StringVar(&o.bin, "bin", "", "covey binary (default: build it)")
@@ -82,6 +90,8 @@ func (o *options) flags(fs *flag.FlagSet) {
 	fs.BoolVar(&o.keep, "keep", false, "keep the directory")
 	fs.BoolVar(&o.untilBad, "until-bad", false, "stop at the first violation")
 }
+
+var commitHash = regexp.MustCompile(`^[0-9a-f]{7,40}$`)
 
 // innerEnv is the environment variable that is set once the process is inside its namespaces.
 const innerEnv = "COVEY_CHAOS_INNER"
@@ -92,6 +102,11 @@ func main() {
 	flag.Parse()
 	if o.upgradeFrom != "" {
 		o.nodes, o.shards, o.users, o.length = cmp.Or(o.nodes, 3), firstShards, outgrowUsers, 0
+	}
+	if o.roundTrip != "" {
+		o.shards = tripShards
+		o.length = 0
+		o.faultDuration = time.Second
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -104,6 +119,8 @@ func main() {
 		}
 	case unsupported() != "":
 		fmt.Println("chaos: skipped:", unsupported())
+	case commitHash.MatchString(o.roundTrip) && !process.HasCommit(o.roundTrip):
+		fmt.Printf("chaos: skipped: this checkout lacks commit %s; use a full clone, or run git fetch --unshallow\n", o.roundTrip)
 	case flag.Arg(0) == "mutants":
 		err = mutants(ctx, o, flag.Args()[1:])
 	default:
@@ -148,7 +165,13 @@ func outer(ctx context.Context, o options) (err error) {
 			return err
 		}
 	}
-	if o.poisonBin == "" && o.nodes != pairNodes && (o.only == "" && !o.untilBad && o.upgradeFrom == "" || slices.Contains(strings.Split(o.only, ","), poisoned.name)) {
+	if commitHash.MatchString(o.roundTrip) {
+		if o.roundTrip, err = process.BuildCommit(o.dir, o.roundTrip); err != nil {
+			return err
+		}
+	}
+	allFaults := o.only == "" && !o.untilBad && o.upgradeFrom == "" && o.roundTrip == ""
+	if o.poisonBin == "" && o.nodes != pairNodes && (allFaults || slices.Contains(strings.Split(o.only, ","), poisoned.name)) {
 		dir := filepath.Join(o.dir, "poison")
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
@@ -157,9 +180,13 @@ func outer(ctx context.Context, o options) (err error) {
 			return err
 		}
 	}
-	for _, part := range o.parts() {
-		if ctx.Err() == nil {
-			err = errors.Join(err, inNamespaces(ctx, part))
+	if o.roundTrip != "" {
+		err = runConcurrently(ctx, o.parts())
+	} else {
+		for _, part := range o.parts() {
+			if ctx.Err() == nil {
+				err = errors.Join(err, inNamespaces(ctx, part, os.Stdout, os.Stderr))
+			}
 		}
 	}
 	if err == nil && !o.keep {
@@ -175,6 +202,12 @@ func (o options) parts() []options {
 	}
 	three, pair := o, o
 	three.nodes, pair.nodes, pair.dir = 3, pairNodes, filepath.Join(o.dir, "pair")
+	if o.roundTrip != "" {
+		single := o
+		single.nodes = 1
+		single.dir = filepath.Join(o.dir, "single")
+		return []options{single, pair, three}
+	}
 	if ext := filepath.Ext(o.state); o.state != "" {
 		pair.state = strings.TrimSuffix(o.state, ext) + "-pair" + ext
 	}
@@ -188,16 +221,35 @@ func (o options) parts() []options {
 	return []options{three, pair}
 }
 
+// runConcurrently runs clusters that spend most of their time waiting. It prints the output of each when
+// it has passed, and that of failed ones last.
+func runConcurrently(ctx context.Context, parts []options) error {
+	errs := make([]error, len(parts))
+	var wg sync.WaitGroup
+	for i, part := range parts {
+		wg.Go(func() {
+			var out strings.Builder
+			if err := inNamespaces(ctx, part, &out, &out); err != nil {
+				errs[i] = fmt.Errorf("with -nodes %d: %w\n%s", part.nodes, err, &out)
+				return
+			}
+			fmt.Println(&out)
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
 // inNamespaces runs one cluster in a child process. If that fails, it keeps only the logs.
-func inNamespaces(ctx context.Context, o options) error {
+func inNamespaces(ctx context.Context, o options, stdout, stderr io.Writer) error {
 	if err := os.MkdirAll(o.dir, 0o700); err != nil {
 		return err
 	}
 	runtime.LockOSThread() // Pdeathsig fires when the parent thread exits
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", append(os.Args[1:], "-dir", o.dir, "-bin", o.bin, "-poison-bin", o.poisonBin,
-		"-nodes", fmt.Sprint(o.nodes), "-for", o.length.String(), "-state", o.state)...)
+		"-nodes", fmt.Sprint(o.nodes), "-for", o.length.String(), "-state", o.state, "-round-trip", o.roundTrip)...)
 	cmd.Env = append(os.Environ(), innerEnv+"=1")
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Stdout, cmd.Stderr = stdout, stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = time.Minute
 	cmd.SysProcAttr = &syscall.SysProcAttr{
@@ -207,7 +259,7 @@ func inNamespaces(ctx context.Context, o options) error {
 	err := cmd.Run()
 	removeCgroups(filepath.Base(o.dir))
 	if err != nil {
-		fmt.Println("node logs are in", o.dir)
+		fmt.Fprintln(stdout, "node logs are in", o.dir)
 		images, _ := filepath.Glob(filepath.Join(o.dir, "*.image"))
 		for _, name := range images {
 			err = errors.Join(err, os.Remove(name))

@@ -105,6 +105,10 @@ func run(ctx context.Context, o options) error {
 	if err == nil && o.upgradeFrom != "" {
 		err = c.outgrow(ctx, round)
 	}
+	if err == nil && o.roundTrip != "" {
+		t := &trip{c: c, oldBin: o.roundTrip, newBin: o.bin}
+		err = t.run(ctx, round)
+	}
 	for err == nil && ctx.Err() == nil && len(list) > 0 && before+time.Since(began) < o.length {
 		f, r := plan.at(s.Rounds)
 		c.r = r
@@ -114,6 +118,11 @@ func run(ctx context.Context, o options) error {
 		}
 		if o.untilBad && s.numViolations() > 0 {
 			break
+		}
+	}
+	if err == nil && ctx.Err() == nil { // before F-45, which stops a shard permanently
+		if err := compareContents(c.random(), min(len(c.hosts), 3), nil); err != nil {
+			c.ledger.report(divergent, "%v", err)
 		}
 	}
 	if err == nil && ctx.Err() == nil && o.poisonBin != "" && o.nodes != pairNodes {

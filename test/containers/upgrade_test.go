@@ -2,6 +2,7 @@ package containers
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -46,4 +47,7 @@ func TestComposeUpgrade(t *testing.T) {
 	c.wantNoFirstOperator()
 	c.openConsole()
 	c.backUp()
+	if out := c.covey("node1", "", "check", "--cluster", "--contents"); strings.Contains(out, "not compared") {
+		t.Errorf("want the contents of all nodes to be compared:\n%s", out)
+	}
 }

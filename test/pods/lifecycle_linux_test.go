@@ -1,6 +1,7 @@
 package pods
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +37,13 @@ func TestLifecycle(t *testing.T) {
 
 		l.stop()
 		c.expectAcknowledged(clients)
+		c.waitFor("the contents of all replicas are equal", func() error {
+			out, err := c.pods[0].exec("", "check", "--cluster", "--contents")
+			if strings.Contains(out, "not compared") {
+				return errors.New(out)
+			}
+			return err
+		})
 	})
 }
 

@@ -76,18 +76,11 @@ func buildBinaries(dir string) (err error) {
 			return err
 		}
 	}
-	if *releasedBinary != "" || !hasHistory() {
+	if *releasedBinary != "" || !process.HasCommit(releasedCommit) {
 		return nil
 	}
-	*releasedBinary = filepath.Join(dir, "released", "covey")
-	const script = `mkdir "$2" && git -C "$0" archive "$1" | tar -x -C "$2" && CGO_ENABLED=0 go build -C "$2" -o covey ./cmd/covey`
-	_, err = output(exec.Command("sh", "-c", script, repository, releasedCommit, filepath.Dir(*releasedBinary)))
+	*releasedBinary, err = process.BuildCommit(dir, releasedCommit)
 	return err
-}
-
-// hasHistory reports whether the checkout has the released commit.
-func hasHistory() bool {
-	return exec.Command("git", "cat-file", "-e", releasedCommit+"^{commit}").Run() == nil
 }
 
 func isIsolated() bool { return os.Getenv(isolatedVariable) != "" }

@@ -150,7 +150,8 @@ func (a *accountRun) copyFolders(ctx context.Context) (storage.Fingerprint, erro
 		}
 		limit = min(2*limit, transfer.MaxAccountChanges)
 	}
-	return storage.Fingerprint{}, covey.Errorf(covey.Conflict, "a client keeps moving thousands of messages faster than they can be read; run the backup again")
+	return storage.Fingerprint{}, covey.Errorf(covey.Conflict, "the folders do not match their messages, as when a client keeps moving thousands of them; "+
+		"run the backup again, and if this repeats, run covey check on each node")
 }
 
 var errPastListing = errors.New("the message arrived after the folders were listed")

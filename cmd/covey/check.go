@@ -118,7 +118,7 @@ func comparisonError(list []admin.Comparison) error {
 	case differ > 0:
 		return fmt.Errorf("the replicas of %s differ: see \"Replicas differ\" in docs/guides/troubleshooting.md", plural(differ, "shard"))
 	case incomplete > 0:
-		return fmt.Errorf("some replicas of %s were not compared: see covey status, and check again when all nodes are up", plural(incomplete, "shard"))
+		return fmt.Errorf("some replicas of %s were not compared: see covey status, fix the cause shown for each, and check again", plural(incomplete, "shard"))
 	}
 	return nil
 }

@@ -13,14 +13,32 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/compare"
 	"github.com/covey-mail/covey/node/folder"
+	"github.com/covey-mail/covey/node/internal/differing"
 )
 
 // compareInterval is the time between comparisons of a shard's replicas. Each takes a few small
 // calls.
 const compareInterval = 10 * time.Second
 
-// Differing returns the shards led by this node whose replicas differ.
-func (n *Member) Differing() map[covey.ShardID]compare.Result { return n.comparer.Differing() }
+// Differing returns the shards led by this node whose replicas differ. A replica whose contents
+// were found to differ may have only Node and Differs set.
+func (n *Member) Differing() map[covey.ShardID]compare.Result {
+	results := n.comparer.Differing()
+	marks := differing.Parse(n.directory.Text(differing.Text))
+	if len(marks) == 0 {
+		return results
+	}
+	for id, members := range n.ledMembers() {
+		for _, node := range marks.Among(id, members, n.folder.ID) {
+			r := results[id]
+			r.Shard = id
+			r.Replicas = slices.DeleteFunc(slices.Clone(r.Replicas), func(p compare.Replica) bool { return p.Node == node })
+			r.Replicas = append(r.Replicas, compare.Replica{Node: node, Differs: true})
+			results[id] = r
+		}
+	}
+	return results
+}
 
 // newComparer returns the Comparer for the shards that this node leads.
 func (n *Member) newComparer() *compare.Comparer {
@@ -34,7 +52,7 @@ func (n *Member) newComparer() *compare.Comparer {
 	})
 	n.cfg.Metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "covey_shards_differing", Help: "Shards led by this node whose replicas differ. Alert if this is not 0.",
-	}, func() float64 { return float64(len(c.Differing())) }))
+	}, func() float64 { return float64(len(n.Differing())) }))
 	return c
 }
 

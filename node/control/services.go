@@ -92,6 +92,7 @@ func (s *Server) addSharedServices(cfg Config) {
 	s.contents = contents.New(contents.Config{ // must precede the view
 		Self:      cfg.Folder.ID,
 		Local:     cfg.Databases,
+		Logger:    s.log,
 		Directory: cfg.Directory,
 		Shards:    cfg.Shards,
 		Peers:     s.peers,

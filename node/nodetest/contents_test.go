@@ -2,7 +2,10 @@ package nodetest
 
 import (
 	"cmp"
+	"net/http"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -51,6 +54,18 @@ func onNode(name string, states ...string) func(covey.ShardID, string) string {
 	}
 }
 
+// expectMarked checks which replicas the status shows as differing, in the order of their shards.
+func expectMarked(t *testing.T, through *Node, want ...string) {
+	t.Helper()
+	var got []string
+	for _, sh := range MustRun(t, through, ops.NodeStatus, admin.Empty{}).Shards {
+		got = append(got, sh.Differ...)
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("the status marks %v, want %v", got, want)
+	}
+}
+
 func TestContentsDifferUntilRebuilt(t *testing.T) {
 	beside(t)
 	simtime.Test(t, func(t *testing.T) {
@@ -73,6 +88,12 @@ func TestContentsDifferUntilRebuilt(t *testing.T) {
 		c.Settle()
 		expectContents(t, through, 3, onNode(was, "accounts", "messages", ""))
 		expectContents(t, victim, 3, onNode(was, "accounts", "messages", ""))
+		for _, n := range c.nodes {
+			n.Stop()
+			n.Start()
+			c.Settle()
+			expectMarked(t, n, was, was)
+		}
 
 		victim.Stop()
 		victim.Wipe()
@@ -82,6 +103,7 @@ func TestContentsDifferUntilRebuilt(t *testing.T) {
 			return err == nil && m.Done
 		})
 		c.Settle()
+		expectMarked(t, through)
 		expectContents(t, through, 3, nil)
 	})
 }
@@ -144,7 +166,7 @@ func TestCheckWithoutSpaceForCopy(t *testing.T) {
 func TestContentsOfPairDiffer(t *testing.T) {
 	servertest.TakesLong(t)
 	beside(t)
-	for _, keepStandby := range []bool{false, true} {
+	for _, repair := range []string{"keep the main node", "switch", "take over"} {
 		simtime.Test(t, func(t *testing.T) {
 			p := newSplitPair(t, nil)
 			p.survivor.Stop()
@@ -154,12 +176,20 @@ func TestContentsOfPairDiffer(t *testing.T) {
 			if s := MustRun(t, p.old, ops.CompareContents, admin.Empty{})[0]; !s.Differ || !s.NoMajority {
 				t.Errorf("got %+v, want a difference without a majority", s)
 			}
+			expectMarked(t, p.old, p.survivor.Name())
 			kept, rebuilt := p.old, p.survivor
-			if keepStandby {
+			if repair != "keep the main node" {
 				kept, rebuilt = rebuilt, kept
 			}
 			was := rebuilt.Name()
-			if keepStandby {
+			if repair == "switch" {
+				p.WaitFor("the roles are switched", func() bool {
+					s, err := Run(t.Context(), kept, ops.ClusterSwitch, admin.SwitchRequest{Main: kept.Name()})
+					return err == nil && s.Done
+				})
+				expectMarked(t, kept, was)
+			}
+			if repair == "take over" {
 				p.takeOver()
 			} else {
 				rebuilt.Stop()
@@ -168,14 +198,38 @@ func TestContentsOfPairDiffer(t *testing.T) {
 			rebuilt.Config.Cluster.Join = []string{kept.PeerAddr()}
 			rebuilt.Start()
 			p.WaitFor("the node is replaced", func() bool {
-				if keepStandby {
+				if repair == "take over" {
 					return true // the takeover has removed it
 				}
 				m, err := Run(t.Context(), kept, ops.NodeReplace, admin.NodeRequest{Node: was, By: rebuilt.Name()})
 				return err == nil && m.Done
 			})
 			paired(p.Cluster, kept, rebuilt)
+			expectMarked(t, kept)
 			expectContents(t, kept, 2, nil)
 		})
 	}
+}
+
+func TestContentsDifferInProbeAndMetric(t *testing.T) {
+	takesLong(t)
+	c := Started(t, 3, Options{Shards: 1})
+	victim := c.nodes[1]
+	shift := func(change string) {
+		victim.Stop()
+		execute(t, filepath.Join(victim.Config.Node.Data, "directory.db"), "UPDATE account SET created = created "+change)
+		victim.Start()
+		c.Settle()
+		MustRun(t, c.nodes[0], ops.CompareContents, admin.Empty{})
+	}
+	shift("+ 1")
+	awaitRoute(t, victim, replicasProbe, http.StatusServiceUnavailable, "differs")
+	c.WaitFor("the leader counts the shard", func() bool {
+		return slices.ContainsFunc(c.nodes, func(n *Node) bool {
+			_, text := getMetricsRoute(t, n, "/metrics")
+			return strings.Contains(text, "covey_shards_differing 1")
+		})
+	})
+	shift("- 1")
+	awaitRoute(t, victim, replicasProbe, http.StatusOK, "ready")
 }

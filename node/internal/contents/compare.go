@@ -13,8 +13,10 @@ import (
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/inspect"
+	"github.com/covey-mail/covey/internal/textedit"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/node/internal/differing"
 	"github.com/covey-mail/covey/node/internal/peers"
 )
 
@@ -28,18 +30,37 @@ type answer struct {
 	err      error
 }
 
-// Compare compares the contents of the replicas of every shard.
+// Compare compares the contents of the replicas of every shard, and records which ones differ.
 func (s *Service) Compare(ctx context.Context, _ admin.Empty) ([]admin.Comparison, error) {
 	hostnames := s.cfg.Peers.Hostnames(ctx)
 	var list []admin.Comparison
 	for id := covey.DirectoryShard; id <= s.cfg.Directory.Shards(); id++ {
 		answers := s.collect(ctx, id)
 		if err := ctx.Err(); err != nil {
+			s.record(ctx, list)
 			return nil, covey.Errorf(covey.Unavailable, "the comparison was interrupted: %w", err)
 		}
 		list = append(list, judge(id, answers, hostnames))
 	}
+	s.record(ctx, list)
 	return list, nil
+}
+
+// record updates the marks, even if ctx has ended. It only logs a failure, so that the operator still
+// gets the results.
+func (s *Service) record(ctx context.Context, list []admin.Comparison) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
+	defer cancel()
+	err := textedit.Update(ctx, s.cfg.Directory, differing.Text, func(text string) (string, error) {
+		marks := differing.Parse(text)
+		for _, c := range list {
+			marks.Update(c)
+		}
+		return marks.String(), nil
+	})
+	if err != nil {
+		s.cfg.Logger.Error("cannot record which replicas differ; run covey check --cluster --contents again", "err", err)
+	}
 }
 
 // collect returns the digests of a shard's replicas. It waits as long as one is busy with another

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/inspect"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -41,7 +42,7 @@ func judge(id covey.ShardID, answers []answer, hostnames map[covey.NodeID]string
 		switch {
 		case a.err != nil:
 			r.Error = a.err.Error()
-			r.Skipped = errors.Is(a.err, errOldVersion)
+			r.Skipped = errors.Is(a.err, errOldVersion) || errors.Is(a.err, feature.ErrUpgrading)
 		case a.digest.Version != compared[0].Version:
 			r.Error = fmt.Sprintf("the node computes digest version %d, not %d", a.digest.Version, compared[0].Version)
 			r.Skipped = true

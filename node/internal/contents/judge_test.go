@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/inspect"
 )
 
@@ -20,6 +21,7 @@ func TestJudge(t *testing.T) {
 		"late":    {digest: inspect.Digest{Version: 1, Index: 10, Parts: parts("b")}},
 		"newer":   {digest: inspect.Digest{Version: 2, Index: 9, Parts: parts("b")}},
 		"old":     {err: errOldVersion},
+		"low":     {err: feature.ClusterSettings.Err()},
 		"down":    {err: errors.New("no link")},
 	}
 	for replicas, want := range map[string]string{
@@ -30,6 +32,7 @@ func TestJudge(t *testing.T) {
 		"a b":         "differs messages; differs messages; no majority",
 		"a b c":       "differs messages; differs messages; differs messages; no majority",
 		"a b old":     "differs messages; differs messages; skipped; no majority",
+		"low low":     "skipped; skipped",
 		"old a a":     "skipped; ok; ok",
 		"old old a":   "skipped; skipped; skipped",
 		"newer a a":   "skipped; ok; ok",

@@ -13,6 +13,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"log/slog"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
@@ -31,6 +32,7 @@ type Config struct {
 	Directory *directory.Service
 	Shards    *route.Shards
 	Peers     *peers.Client
+	Logger    *slog.Logger
 
 	// Members returns the nodes that have a replica of a shard, including standbys.
 	Members func(context.Context, covey.ShardID) []covey.NodeID

@@ -13,6 +13,8 @@ import (
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
+	"github.com/covey-mail/covey/node/compare"
+	"github.com/covey-mail/covey/node/internal/differing"
 	"github.com/covey-mail/covey/node/internal/peers"
 )
 
@@ -86,11 +88,30 @@ func (s *Service) swapRoles(ctx context.Context, pair directory.Pair) error {
 		if err := s.awaitSync(ctx, pair); err != nil {
 			return err
 		}
-		if err := checkLeaders(s.cfg.View.All(ctx)); err != nil {
+		if err := checkLeaders(s.shardsForSwitch(ctx, pair)); err != nil {
 			return err
 		}
 	}
 	return s.cfg.Directory.SetPair(ctx, pair, directory.Pair{Main: pair.Standby, Standby: pair.Main, Switching: true})
+}
+
+// shardsForSwitch describes the shards, without the differences that a switch may be meant to repair:
+// those in the contents alone, unless a majority has found the standby to be wrong.
+func (s *Service) shardsForSwitch(ctx context.Context, pair directory.Pair) []admin.Shard {
+	shards := s.cfg.View.All(ctx)
+	marks := differing.Parse(s.cfg.Directory.Text(differing.Text))
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	for i, sh := range shards {
+		if len(marks[sh.ID]) == 0 || marks[sh.ID][pair.Standby.String()] == differing.Outvoted {
+			continue
+		}
+		histories := compare.Shard(ctx, s.cfg.Member.AskHash, sh.ID, []covey.NodeID{pair.Main, pair.Standby})
+		if !slices.ContainsFunc(histories.Replicas, func(r compare.Replica) bool { return r.Differs || !r.Known }) {
+			shards[i].Differ = nil
+		}
+	}
+	return shards
 }
 
 // checkCanLead returns an error if a node cannot become the main node now.

@@ -152,21 +152,26 @@ func (g *group) apply(entries []*raftpb.Entry) (err error) {
 	if err != nil {
 		return err
 	}
+	skipped := 0
 	results, err := g.run(commands)
 	if errors.Is(err, covey.DiskFull) {
-		results, err = g.recoverFromDiskFull(err, commands)
+		results, skipped, err = g.recoverFromDiskFull(err, commands)
 	}
 	if err != nil {
 		return err
 	}
-	if len(results) != len(commands) {
-		return covey.Errorf(covey.Internal, "%d commands gave %d results", len(commands), len(results))
+	if len(results) != len(commands)-skipped {
+		return covey.Errorf(covey.Internal, "%d commands gave %d results", len(commands)-skipped, len(results))
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for i, nonce := range nonces {
-		if p := g.waiting[nonce]; p != nil && nonce != 0 {
-			g.finishLocked(p, results[i], nil)
+		switch p := g.waiting[nonce]; {
+		case p == nil || nonce == 0:
+		case i < skipped:
+			g.finishLocked(p, nil, covey.Errorf(covey.Unknown, "shard %d: the result was lost because the disk is full", g.id))
+		default:
+			g.finishLocked(p, results[i-skipped], nil)
 		}
 	}
 	last := entries[len(entries)-1]
@@ -194,7 +199,10 @@ func (g *group) run(commands []seglog.Command) (results []any, err error) {
 // recoverFromDiskFull keeps the state machine running after it ran out of disk space. It replays
 // from the log whatever was not durable, then applies commands and returns their results. Stopping
 // the group instead would leave it down after space is freed.
-func (g *group) recoverFromDiskFull(cause error, commands []seglog.Command) (results []any, err error) {
+//
+// The state machine may have committed the first commands before it failed. Those are skipped, and
+// have no results.
+func (g *group) recoverFromDiskFull(cause error, commands []seglog.Command) (results []any, skipped int, err error) {
 	g.logger.Error("no disk space for the shard database; continuing in memory", "error", cause)
 	g.mu.Lock()
 	last := g.applied
@@ -203,15 +211,18 @@ func (g *group) recoverFromDiskFull(cause error, commands []seglog.Command) (res
 		if err := g.replay(after, last, apply); err != nil {
 			return err
 		}
-		if len(commands) > 0 {
-			results = apply(commands)
+		for skipped < len(commands) && commands[skipped].Index <= after {
+			skipped++
+		}
+		if skipped < len(commands) {
+			results = apply(commands[skipped:])
 		}
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("recover: %w", err)
+		return nil, 0, fmt.Errorf("recover: %w", err)
 	}
-	return results, nil
+	return results, skipped, nil
 }
 
 // replay applies the log entries in (after, last]. The log keeps everything above the last
@@ -286,7 +297,7 @@ func (g *group) checkpoint() (err error) {
 		// Retry when this group's next checkpoint is due.
 		g.sinceCheckpoint.Add(1)
 		if errors.Is(err, covey.DiskFull) {
-			if _, rerr := g.recoverFromDiskFull(err, nil); rerr != nil {
+			if _, _, rerr := g.recoverFromDiskFull(err, nil); rerr != nil {
 				g.fail(rerr)
 			}
 		}

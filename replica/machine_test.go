@@ -27,6 +27,7 @@ type recorder struct {
 	meta     []byte        // of the last copy installed
 	panicOn  string        // a command it cannot stand
 	full     bool          // Apply and Checkpoint find no room, until Recover
+	commitOn string        // a command that becomes durable and fills the disk
 	gate     chan struct{} // not nil: Apply waits for a token, or for its closing
 	closed   int
 	checks   int
@@ -114,6 +115,10 @@ func (r *recorder) applyOne(c seglog.Command) any {
 	r.chain.add(c.Index, string(c.Data))
 	if r.full {
 		panic(errNoRoom)
+	}
+	if r.commitOn != "" && string(c.Data) == r.commitOn {
+		r.durable = r.chain
+		r.full = true
 	}
 	return result(string(c.Data))
 }

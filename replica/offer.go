@@ -173,7 +173,7 @@ func (g *group) openSnapshot(confIndex uint64) (o *offer, err error) {
 	snap, err := g.sm.(Snapshotter).Snapshot()
 	if err != nil {
 		if errors.Is(err, covey.DiskFull) {
-			if _, rerr := g.recoverFromDiskFull(err, nil); rerr != nil {
+			if _, _, rerr := g.recoverFromDiskFull(err, nil); rerr != nil {
 				g.fail(rerr)
 			}
 		}

@@ -305,6 +305,12 @@ func (s *shard) recover(replay func(uint64, func([]seglog.Command) []any) error,
 		s.broken = err
 		return err
 	}
+	if m.meta.applied == s.m.meta.applied {
+		// The last command is not replayed, but Apply may have panicked before reporting its changes.
+		for _, t := range s.m.touched {
+			touched[t] = true
+		}
+	}
 	m.t.keepInMemory()
 	temp := &shard{cfg: s.cfg}
 	temp.setMachine(m)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -299,21 +300,37 @@ type BodyLog interface {
 // may run concurrently with all other operations.
 func CheckBodies(ctx context.Context, state Placer, log BodyLog) []error {
 	var v violations
-	live, err := state.Live()
-	if err != nil {
-		return []error{err}
-	}
 	buf := make([]byte, ChunkSize)
-	for _, segment := range slices.Sorted(maps.Keys(live)) {
-		err := eachResident(state, segment, func(r Resident) error {
-			r.verify(state, log, segment, buf, &v)
-			return ctx.Err()
-		})
+	for from := uint64(0); ; {
+		segments, more, err := listSegments(state, from)
 		if err != nil {
 			return append(v, err)
 		}
+		for _, segment := range segments {
+			err := eachResident(state, segment, func(r Resident) error {
+				r.verify(state, log, segment, buf, &v)
+				return ctx.Err()
+			})
+			if err != nil {
+				return append(v, err)
+			}
+			from = segment + 1
+		}
+		if !more {
+			return v
+		}
 	}
-	return v
+}
+
+// listSegments returns a page of the segments that state uses, because Live blocks a shard while it
+// reads them all. If state has no database file, there is only one page.
+func listSegments(state Placer, from uint64) (list []uint64, more bool, err error) {
+	if s, ok := state.(*shard); ok && s.reopen != nil {
+		list, err = inspector{s}.segments(from, pagesize.Of(batchRows))
+		return list, len(list) == pagesize.Of(batchRows), err
+	}
+	live, err := state.Live()
+	return slices.Sorted(maps.Keys(live)), false, err
 }
 
 // eachResident calls fn for each body or chunk in a segment and stops at the first error.

@@ -88,3 +88,23 @@ func (i inspector) freeze(c *inspect.Copy) (*machine, *database) {
 	}
 	return m, d
 }
+
+// segments returns a page of the keys of Live, in order. It may include newly emptied segments.
+func (i inspector) segments(from uint64, limit int) (list []uint64, err error) {
+	err = i.s.read(func() error {
+		d := i.s.m.t.(*database)
+		for number := range d.unsavedUsage {
+			if number >= from {
+				list = append(list, number)
+			}
+		}
+		q := d.query("SELECT number FROM segment WHERE number >= ?+0 ORDER BY number LIMIT ?+0").int(int64(from)).int(int64(limit))
+		for q.next() {
+			list = append(list, uint64(q.intAt(0)))
+		}
+		return nil
+	})
+	slices.Sort(list)
+	list = slices.Compact(list)
+	return list[:min(limit, len(list))], err
+}

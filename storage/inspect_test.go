@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/inspect"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/testenv/durabletest"
 	"github.com/covey-mail/covey/internal/testenv/inspecttest"
 	"github.com/covey-mail/covey/storage/seglog"
@@ -57,6 +59,41 @@ func TestCheckOfCopyFinds(t *testing.T) {
 		if err != nil || !strings.Contains(fmt.Sprint(found), want) {
 			t.Errorf("got %v, error %v; want %q", found, err, want)
 		}
+	}
+}
+
+type segmentRecorder struct {
+	BodyLog
+	read []uint64
+}
+
+func (r *segmentRecorder) Read(e seglog.Extent, _ []byte) error {
+	r.read = append(r.read, e.Segment)
+	return nil
+}
+
+func TestCheckBodiesListsSegmentsInPages(t *testing.T) {
+	pagesize.Set(t, 2)
+	s := open(t, Config{Path: filepath.Join(t.TempDir(), "shard")})
+	deliverTo := func(segments ...uint64) {
+		for _, segment := range segments {
+			c := deliver(s.Applied()+1, 1)
+			c.Place.Segment = segment
+			s.Apply([]seglog.Command{c})
+		}
+	}
+	deliverTo(2, 3, 4, 5, 8)
+	if _, err := s.Checkpoint(); err != nil {
+		t.Fatal(err)
+	}
+	deliverTo(1, 3, 7, 9) // not in the table yet
+	if page, more, err := listSegments(s, 3); !slices.Equal(page, []uint64{3, 4}) || !more || err != nil {
+		t.Errorf("got page %v, more %t, error %v; want [3 4] and more", page, more, err)
+	}
+	var log segmentRecorder
+	found := CheckBodies(t.Context(), s, &log)
+	if want := []uint64{1, 2, 3, 3, 4, 5, 7, 8, 9}; len(found) > 0 || !slices.Equal(log.read, want) {
+		t.Errorf("read from segments %v and found %v, want %v and nothing", log.read, found, want)
 	}
 }
 

@@ -96,8 +96,9 @@ type Copy struct {
 	ctx    context.Context // its cause is why the copy cannot be read
 	cancel context.CancelCauseFunc
 
-	mu   sync.Mutex                        // serializes Start and Close
-	file atomic.Pointer[snapshot.FileCopy] // nil until Start
+	mu       sync.Mutex // serializes Start and Close, and guards startErr
+	startErr error
+	file     atomic.Pointer[snapshot.FileCopy] // nil until Start
 }
 
 // Start runs a checkpoint and starts copying. Only the first call has an effect, since a marker may
@@ -116,8 +117,17 @@ func (c *Copy) Start(o Original) {
 		err = covey.Errorf(covey.DiskFull, "%w", err)
 	}
 	if err != nil {
+		c.startErr = err
 		c.cancel(err)
 	}
+}
+
+// StartError returns the error of Start, even if the copy was canceled meanwhile. After
+// covey.DiskFull, the state machine may need to be recovered.
+func (c *Copy) StartError() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.startErr
 }
 
 func (c *Copy) start(o Original) error {
@@ -145,7 +155,7 @@ func (c *Copy) stop() {
 // returns covey.InUse if the copy was interrupted or never started, so that another may succeed.
 func (c *Copy) Read(read func(context.Context, *sqlite.Conn) error) error {
 	err := c.read(read)
-	return cmp.Or(context.Cause(c.ctx), err)
+	return cmp.Or(c.StartError(), context.Cause(c.ctx), err)
 }
 
 func (c *Copy) read(read func(context.Context, *sqlite.Conn) error) error {

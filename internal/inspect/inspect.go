@@ -44,7 +44,8 @@ type Database interface {
 }
 
 // Check verifies a copy of db, waiting as long as db is busy with another copy. An error means that
-// the check did not finish, and is covey.DiskFull if there is no space for the copy.
+// the check did not finish. It is covey.DiskFull if there is no space for the copy, and covey.InUse
+// if every attempt was interrupted.
 func Check(ctx context.Context, db Database, fits func(bytes int64) bool) ([]error, error) {
 	for attempts := 0; ; {
 		c, err := db.Reserve(ctx, Request{Fits: fits})

@@ -8,15 +8,20 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/inspect"
 	"github.com/covey-mail/covey/node/cluster"
-	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/storage"
 )
+
+// Host is the part of replica.Host that this package uses.
+type Host interface {
+	ReadIndex(context.Context, covey.ShardID) error
+	Checkpoint(context.Context, covey.ShardID) error
+}
 
 // Local gives access to the databases of this node. All fields are required.
 type Local struct {
 	Directory *directory.State
 	Replicas  *cluster.Replicas
-	Host      *replica.Host
+	Host      Host
 	Level     uint32                 // the highest cluster level that this node supports
 	Fits      func(bytes int64) bool // reports whether there is disk space for a copy
 }

@@ -52,9 +52,9 @@ func (s *server) serve(ctx context.Context, req request) (inspect.Digest, error)
 		return inspect.Digest{}, s.reserve(ctx, req.Marker)
 	case stepDigest:
 		d, err := s.digest(ctx, req.Marker)
-		return d, errors.Join(err, s.release(req.Marker))
+		return d, errors.Join(err, s.release(ctx, req.Marker))
 	case stepRelease:
-		return inspect.Digest{}, s.release(req.Marker)
+		return inspect.Digest{}, s.release(ctx, req.Marker)
 	}
 	return inspect.Digest{}, covey.Errorf(covey.Invalid, "unknown step %.32q", req.Step)
 }
@@ -64,14 +64,15 @@ func (s *server) reserve(ctx context.Context, m marker) error {
 	if err != nil {
 		return err
 	}
-	c, err := db.Reserve(context.WithoutCancel(ctx), inspect.Request{Marker: m.encode(), Fits: s.local.Fits})
+	ctx = context.WithoutCancel(ctx) // the reservation outlives the request
+	c, err := db.Reserve(ctx, inspect.Request{Marker: m.encode(), Fits: s.local.Fits})
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// A file that cannot be removed now is removed at the next start.
-	expiry := time.AfterFunc(reservationTimeout, func() { _ = s.release(m) })
+	expiry := time.AfterFunc(reservationTimeout, func() { _ = s.release(ctx, m) })
 	s.reserved[m] = reservation{db, c, expiry}
 	return nil
 }
@@ -88,9 +89,7 @@ func (s *server) digest(ctx context.Context, m marker) (inspect.Digest, error) {
 	if err := s.catchUp(ctx, m.Shard, r); err != nil {
 		return inspect.Digest{}, err
 	}
-	d, err := r.db.Digest(r.copy)
-	s.local.recoverIfFull(ctx, m.Shard, err)
-	return d, err
+	return r.db.Digest(r.copy)
 }
 
 // catchUp waits until the replica has passed the marker, as long as it makes progress.
@@ -110,7 +109,7 @@ func (s *server) catchUp(ctx context.Context, id covey.ShardID, r reservation) e
 	return nil
 }
 
-func (s *server) release(m marker) error {
+func (s *server) release(ctx context.Context, m marker) error {
 	s.mu.Lock()
 	r, ok := s.reserved[m]
 	delete(s.reserved, m)
@@ -119,5 +118,7 @@ func (s *server) release(m marker) error {
 		return nil
 	}
 	r.expiry.Stop()
-	return r.copy.Close()
+	err := r.copy.Close()
+	s.local.recoverIfFull(ctx, m.Shard, r.copy.StartError())
+	return err
 }

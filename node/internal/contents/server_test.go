@@ -1,8 +1,10 @@
 package contents
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,4 +45,59 @@ func TestAbandonedReservationExpires(t *testing.T) {
 		expect("unknown", second, covey.Invalid, 1)
 		expect(stepDigest, second, nil, 0)
 	})
+}
+
+type checkpointCounter struct {
+	Host
+	count atomic.Int32
+}
+
+func (c *checkpointCounter) Checkpoint(ctx context.Context, _ covey.ShardID) error {
+	c.count.Add(1) // the real host also continues after ctx has ended
+	return ctx.Err()
+}
+
+// The caller gives up just as the start of the copy finds the disk full.
+func TestStateIsRecoveredAfterFailedStart(t *testing.T) {
+	for _, ending := range []string{"digest", "release", "expiry", "check"} {
+		t.Run(ending, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				state, err := directory.OpenState(directory.Config{Path: filepath.Join(t.TempDir(), "directory.db")})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer state.Close()
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				calls := 0
+				fitsOnce := func(int64) bool {
+					calls++
+					if calls > 1 {
+						cancel()
+					}
+					return calls == 1
+				}
+				var host checkpointCounter
+				s := server{local: Local{Directory: state, Host: &host, Fits: fitsOnce}, reserved: map[marker]reservation{}}
+				m := newMarker(covey.DirectoryShard)
+				if ending != "check" {
+					if err := s.reserve(ctx, m); err != nil {
+						t.Fatal(err)
+					}
+					state.Apply([]seglog.Command{{Index: 1, Data: m.encode()}})
+				}
+				switch ending {
+				case "check":
+					_, err = s.local.Check(ctx, m.Shard)
+				case "expiry":
+					<-time.After(2 * reservationTimeout)
+				default:
+					_, err = s.serve(ctx, request{step(ending), m})
+				}
+				if got := host.count.Load(); got != 1 {
+					t.Errorf("the host ran %d checkpoints, want 1 (error %v)", got, err)
+				}
+			})
+		})
+	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/folder"
-	"github.com/covey-mail/covey/node/internal/contents"
 	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
@@ -99,7 +98,7 @@ func (c *checker) checkLogContinuity(name string, st interface{ Applied() uint64
 // check is Check for a running node. It verifies only the parts of the log that message bodies and
 // groups still refer to; older records need an offline check.
 func (n *Node) check(ctx context.Context) admin.CheckResult {
-	c := checker{ctx: ctx, repair: n.engine.scrubber.Suspect, running: &n.engine.databases, log: n.log}
+	c := checker{ctx: ctx, repair: n.engine.scrubber.Suspect, checkCopy: n.engine.databases.Check, log: n.log}
 	c.database("directory", covey.DirectoryShard, n.engine.state.Check)
 	for id := covey.ShardID(1); id <= n.engine.directory.Shards(); id++ {
 		if st, ok := n.engine.replicas.Get(id); ok {
@@ -107,7 +106,7 @@ func (n *Node) check(ctx context.Context) admin.CheckResult {
 		}
 	}
 	if ctx.Err() != nil { // as when the node stops; the caller must not take this for a clean result
-		c.res.Problems = append(c.res.Problems, "the check was interrupted: run it again")
+		c.incomplete("the check was interrupted: run it again")
 	}
 	return c.res
 }
@@ -117,15 +116,19 @@ type checker struct {
 	res    admin.CheckResult
 	repair func(covey.ShardID, covey.BodyID) // schedules the repair of a message body; nil when offline
 
-	running *contents.Local // nil when offline, like log
-	log     *slog.Logger
+	checkCopy func(context.Context, covey.ShardID) ([]error, error) // nil when offline, like log
+	log       *slog.Logger
 }
 
 // database checks a database. On a running node it checks a copy if that fits, because inPlace
 // blocks the shard.
 func (c *checker) database(name string, id covey.ShardID, inPlace func(context.Context) []error) {
-	if c.running != nil {
-		found, err := c.running.Check(c.ctx, id)
+	if c.checkCopy != nil {
+		found, err := c.checkCopy(c.ctx, id)
+		if errors.Is(err, covey.InUse) {
+			c.incomplete(name + ": the database was not checked, because heavy writes, snapshots or erasure kept interrupting its copy: retry when it is quieter")
+			return
+		}
 		if !errors.Is(err, covey.DiskFull) {
 			c.problems(name, append(found, err))
 			return
@@ -150,6 +153,13 @@ func (c *checker) shard(id covey.ShardID, st storage.State, log *seglog.Log) {
 	live, err := st.LiveTotal()
 	c.problem(name, err)
 	c.res.LiveBytes += live.Bytes
+}
+
+// incomplete records that something was not checked. It is listed with the problems, because scripts
+// and older versions take an empty list for a clean result.
+func (c *checker) incomplete(text string) {
+	c.res.Problems = append(c.res.Problems, text)
+	c.res.Incomplete++
 }
 
 func (c *checker) problems(where string, errs []error) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage/seglog"
@@ -184,7 +186,36 @@ func TestInterruptedCheckIsNotClean(t *testing.T) {
 	n := run(t, config(t.TempDir()))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if res := n.check(ctx); !slices.Contains(res.Problems, "the check was interrupted: run it again") {
-		t.Errorf("problems: %q", res.Problems)
+	if res := n.check(ctx); !slices.Contains(res.Problems, "the check was interrupted: run it again") || res.Incomplete != 1 {
+		t.Errorf("got %+v", res)
+	}
+}
+
+func TestBusyShardIsNotChecked(t *testing.T) {
+	for kind, want := range map[covey.Kind]int{covey.InUse: 1, covey.Corrupt: 0} {
+		c := checker{ctx: t.Context(), checkCopy: func(context.Context, covey.ShardID) ([]error, error) { return nil, kind }}
+		c.database("shard 1", 1, nil)
+		if len(c.res.Problems) != 1 || c.res.Incomplete != want || strings.Count(c.res.Problems[0], "not checked") != want {
+			t.Errorf("%v: got %+v", kind, c.res)
+		}
+	}
+}
+
+func TestCheckDoesNotMakeDiskScant(t *testing.T) {
+	const reserve = 64 << 10
+	for _, c := range []struct{ free, largest int64 }{
+		{3 * reserve, reserve / 2},
+		{2 * reserve, 0},
+		{2*reserve - 1, reserve - 1}, // already scant
+		{2*reserve + 1<<30, 768 << 20},
+	} {
+		space := func(string) (int64, error) { return c.free, nil }
+		d, err := openDisk(certFolder(t), space, reserve, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !d.fitsCheck(c.largest) || d.fitsCheck(c.largest+1) {
+			t.Errorf("with %d bytes free, the largest copy is not %d bytes", c.free, c.largest)
+		}
 	}
 }

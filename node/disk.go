@@ -236,6 +236,23 @@ const (
 // spare returns the free bytes, less one disk_reserve that is kept for incoming mail.
 func (d *disk) spare() int64 { return d.free.Load() - d.reserveSize }
 
+// maxCopyWAL is the size of a write-ahead log at which the copying of its database is aborted.
+const maxCopyWAL = 256 << 20
+
+// fitsCheck reports whether there is space for a copy of a database for covey check. The copy must
+// not make space low: removing it may not reach recoveredSpaceFactor, so the node would not lead again.
+func (d *disk) fitsCheck(bytes int64) bool {
+	free, err := d.space(d.dir) // d.free may not reflect the previous copy yet
+	if err != nil {
+		free = d.free.Load()
+	}
+	if d.low.Load() {
+		return bytes <= free-d.reserveSize
+	}
+	wal := min(bytes, maxCopyWAL) // grows during the copy, but hardly faster than it
+	return bytes+wal <= free-lowSpaceFactor*d.reserveSize
+}
+
 // maxAccountSize returns the account size above which uploads are rejected.
 func (d *disk) maxAccountSize() int64 {
 	left := d.spare()

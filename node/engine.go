@@ -171,7 +171,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 			e.quota.Touch(shard, account)
 		},
 	})
-	e.databases = contents.Local{Directory: e.state, Replicas: e.replicas, Host: e.host, Level: n.sys.Level, Fits: fits}
+	e.databases = contents.Local{Directory: e.state, Replicas: e.replicas, Host: e.host, Level: n.sys.Level, Fits: n.disk.fitsCheck}
 	e.shards = route.NewShards(route.Config{
 		Self: n.dataDir.ID, Table: n.table, Groups: e.host, Local: e.replicas.Reader, Call: n.links.Propose, Sort: n.newFilterer().Sort,
 		Admit:    n.admitToShard,

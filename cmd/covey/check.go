@@ -68,8 +68,16 @@ func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 			fmt.Fprintln(io.out, p)
 		}
 	}
-	if n := len(res.Problems); n > 0 {
+	return checkError(res)
+}
+
+// checkError returns nil only if everything was checked and found intact.
+func checkError(res admin.CheckResult) error {
+	if n := len(res.Problems) - res.Incomplete; n > 0 {
 		return fmt.Errorf("%s found: do not delete anything; see \"A check found corruption\" in docs/guides/troubleshooting.md", plural(n, "problem"))
+	}
+	if res.Incomplete > 0 {
+		return errors.New("the check is incomplete: run it again later")
 	}
 	return nil
 }

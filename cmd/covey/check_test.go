@@ -72,6 +72,18 @@ func TestCheckCluster(t *testing.T) {
 	}
 }
 
+func TestIncompleteCheckIsNotCorruption(t *testing.T) {
+	t.Parallel()
+	res := admin.CheckResult{Problems: []string{"shard 1: not checked"}, Incomplete: 1}
+	if err := checkError(res); err == nil || strings.Contains(err.Error(), "corruption") {
+		t.Errorf("a busy shard: %v", err)
+	}
+	res.Problems = append(res.Problems, "shard 2: body 7 is missing")
+	if err := checkError(res); err == nil || !strings.Contains(err.Error(), "1 problem found") {
+		t.Errorf("a busy and a corrupt shard: %v", err)
+	}
+}
+
 func TestDifferingReplicasInStatus(t *testing.T) {
 	t.Parallel()
 	if state := doctor.ShardState(admin.Shard{ID: 3, Leader: "a1", Differ: []string{"a2", "a3"}}); !strings.Contains(state, "DIFFER on a2, a3") {

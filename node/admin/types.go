@@ -560,6 +560,9 @@ type CheckResult struct {
 	LiveBytes int64    `json:"live_bytes"` // bytes of messages read and verified against their checksums
 	Problems  []string `json:"problems"`
 	Warnings  []string `json:"warnings,omitempty"` // about how the check ran, not about the data
+
+	// Incomplete is the number of Problems that only say that something was not checked.
+	Incomplete int `json:"incomplete,omitempty"`
 }
 
 // A Comparison compares the running state hashes of a shard's replicas, or the digests of their

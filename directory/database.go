@@ -413,9 +413,7 @@ func (db *database) limitWAL() error {
 // checkpoint only syncs the WAL.
 func (db *database) checkpoint() error {
 	if db.source.Copying() {
-		err := db.source.SyncLog()
-		db.ioFailed = db.ioFailed || err != nil
-		return err
+		return db.syncWAL()
 	}
 	busy := int64(0)
 	err := db.query("PRAGMA wal_checkpoint(TRUNCATE)", nil, func(s *sqlite.Stmt) error {
@@ -425,5 +423,12 @@ func (db *database) checkpoint() error {
 	if err == nil && busy != 0 {
 		err = fmt.Errorf("checkpoint: database is in use")
 	}
+	return err
+}
+
+// syncWAL makes all commits durable. Unlike a checkpoint, it needs no disk space.
+func (db *database) syncWAL() error {
+	err := db.source.SyncLog()
+	db.ioFailed = db.ioFailed || err != nil
 	return err
 }

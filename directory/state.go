@@ -325,9 +325,15 @@ func (s *State) applyOne(c seglog.Command) (any, error) {
 		s.dumpVersion = s.meta.hash
 	}
 	s.pending++
-	// An older version must find the new level in the file, even if this process is killed.
+	// An older version must find the new level in the file, even after a crash.
 	finalized := s.meta.level != level && feature.Finalization.On(s.meta.level)
-	if s.pending >= s.commitAt || finalized && s.commitAt != neverCommit {
+	if finalized && s.commitAt != neverCommit {
+		if err := s.commitLocked(); err != nil {
+			return nil, err
+		}
+		return result, s.db.syncWAL()
+	}
+	if s.pending >= s.commitAt {
 		err = s.commitLocked()
 	}
 	return result, err

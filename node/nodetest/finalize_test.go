@@ -111,3 +111,19 @@ func TestNodeThatMissedFinalization(t *testing.T) {
 	c.WaitFor("it learns of the finalization", func() bool { return manual.Status().ClusterLevel == directory.Level })
 	c.Settle()
 }
+
+func TestFinalizationSurvivesPowerCut(t *testing.T) {
+	beside(t)
+	for seed := range uint64(4) {
+		c := New(t, Options{Shards: 1, PowerCuts: true})
+		n := c.Node()
+		n.Level = previousLevel
+		n.Start()
+		n.Stop()
+		n.Level = 0
+		n.Start()
+		MustRun(t, n, ops.ClusterFinalize, admin.Empty{})
+		n.CutPower(seed)
+		wantTooOld(t, n)
+	}
+}

@@ -160,6 +160,7 @@ func (n *Member) checkReadiness(groups []replica.Status) (leaderless []covey.Sha
 	wanted, _ := n.directory.ShardMap()
 	for id := range wanted {
 		leader, _ := n.table.Known(id)
+		_, refused := n.links.Refused(leader) // it may still gossip, but no other node can use it either
 		switch {
 		case leader != 0 && n.links.Connected(leader):
 			// A replica without disk space cannot catch up, but other nodes serve its shard.
@@ -168,7 +169,7 @@ func (n *Member) checkReadiness(groups []replica.Status) (leaderless []covey.Sha
 				n.readiness.isBehind(id) && !n.Refuses(id, n.folder.ID) {
 				notReady = covey.Errorf(covey.Unavailable, "shard %d is still catching up on this node", id)
 			}
-		case leader != 0 && n.links.OthersReach(leader):
+		case leader != 0 && n.links.OthersReach(leader) && !refused:
 			grace = deathDetectionGrace
 			notReady = covey.Errorf(covey.Unavailable, "node %s, which leads shard %d, is reachable from other nodes but not from this one", leader, id)
 		default:

@@ -114,7 +114,9 @@ func (s *Service) Merge(reports map[covey.NodeID][]admin.Shard) []admin.Shard {
 			sh = admin.Shard{ID: id, Leader: naming.Node(leader), Term: term}
 		}
 		leader, err := covey.ParseNodeID(sh.Leader)
-		if err == nil && reports[leader] == nil && !s.cfg.Links.Connected(leader) && !s.cfg.Links.OthersReach(leader) {
+		_, refused := s.cfg.Links.Refused(leader)
+		usable := s.cfg.Links.Connected(leader) || s.cfg.Links.OthersReach(leader) && !refused
+		if err == nil && reports[leader] == nil && !usable {
 			sh.Leader = "" // the leader is unreachable; its followers have not noticed yet, or cannot elect another
 		}
 		sh.Unverified = sh.Leader != "" && sh.Leader != naming.Node(from)

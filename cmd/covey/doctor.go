@@ -129,6 +129,8 @@ func checkNode(ctx context.Context, d *doctor.Doctor, client *admin.Client) {
 		fix := "check the node's log (journalctl -u covey)"
 		if node.StartRefusal(d.Host.Data) != nil {
 			fix = "run covey status on the other nodes, and do not empty this one"
+		} else if client.Refusal() != nil {
+			fix = "correct that, and then start the node"
 		} else if !d.Host.Runs() {
 			fix = "start the node; if it stops again, " + fix
 		}

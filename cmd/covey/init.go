@@ -108,6 +108,9 @@ func (c *initCmd) Run(ctx context.Context, io stdio) error {
 	if err := c.confirmChange(ctx, io, file); err != nil {
 		return err
 	}
+	if err := c.confirmNewCluster(ctx, io, src, cfg); err != nil {
+		return err
+	}
 	password := ""
 	if c.Account != "" {
 		policy := passwordCheck{address: c.Account}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -48,6 +49,19 @@ func (s configSource) checkDataPresent(cfg node.Config) error {
 	return fmt.Errorf("the data directory %s has no node, although covey init set up a cluster there: check that its disk is mounted. "+
 		"If the data is lost, stop the service, and either run covey restore or set [cluster] join to a surviving node. "+
 		"To start over without accounts or mail, delete %s", data, record)
+}
+
+// confirmNewCluster warns if init is about to create a cluster in place of one that it set up earlier. It asks
+// only at a terminal, because scripts start over by emptying the data directory and running init again.
+func (c *initCmd) confirmNewCluster(ctx context.Context, io stdio, src configSource, cfg node.Config) error {
+	if src.checkDataPresent(cfg) == nil {
+		return nil
+	}
+	io.warn("the cluster that covey init set up in %s is missing, so this creates a new one without its accounts and mail: check that the data disk is mounted", cfg.Node.Data)
+	if !io.interactive() {
+		return nil
+	}
+	return io.confirm(ctx, "This server will start over.")
 }
 
 // hasNodeFiles reports whether a data directory may hold a node or part of one. The node itself then

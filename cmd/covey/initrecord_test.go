@@ -53,6 +53,10 @@ func TestServeAfterInitNeedsItsData(t *testing.T) {
 	}
 
 	empty()
+	again := covey(t, "long secret\n", "init", "--config", file, "--hostname", "mail.example.org", "--account", "alice@example.org")
+	wantFindings(t, again.err, "is missing, so this creates a new one")
+
+	empty()
 	must(os.Remove(file + ".initialized"))
 	serveUntil("NEW NODE")
 }

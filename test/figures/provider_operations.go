@@ -308,6 +308,7 @@ func longOperations() []step {
 		{"covey doctor", everything, nil, diagnose("doctor")},
 		repeated(ops.NodeCheck, admin.Empty{}).onEverything(),
 		repeated(ops.Compare, admin.Empty{}).onEverything(),
+		repeated(ops.CompareContents, admin.Empty{}).onEverything(),
 		repeated(ops.SecretRotate, admin.Empty{}).onEverything(),
 		repeated(ops.RebalancePlan, admin.Empty{}).onEverything(),
 		repeated(ops.RebalanceStart, admin.RebalanceRequest{}).onEverything(),

@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/hostport"
 	"github.com/covey-mail/covey/node/folder"
+	"github.com/covey-mail/covey/node/internal/upgrade"
 )
 
 const maxJoin = directory.MaxNodes
@@ -29,7 +30,11 @@ func (c *Config) validateCluster() error {
 	if d := time.Duration(k.RebuildAfter); d < directory.MinRebuildAfter || d > directory.MaxRebuildAfter {
 		return covey.Errorf(covey.Invalid, "[cluster] rebuild_after is %v: expected %v to %v", d, directory.MinRebuildAfter, directory.MaxRebuildAfter)
 	}
-	if !slices.Contains([]string{"", "auto", "automatic", "manual"}, k.Finalize) {
+	switch upgrade.Mode(k.Finalize) {
+	case upgrade.Default, upgrade.Automatic, upgrade.Manual:
+	case "auto": // as in other keys
+		c.Cluster.Finalize = string(upgrade.Automatic)
+	default:
 		return covey.Errorf(covey.Invalid, "[cluster] finalize (COVEY_CLUSTER_FINALIZE) is %.64q: expected \"automatic\" or \"manual\"", k.Finalize)
 	}
 	if err := directory.CheckZone(c.Node.Zone); err != nil {

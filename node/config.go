@@ -237,7 +237,8 @@ type ClusterConfig struct {
 	AcceptOlderDisks bool `toml:"accept_older_disks"`
 
 	// When an upgrade is finalized: "automatic", once all nodes are upgraded, or "manual", by covey cluster
-	// finalize. One manual node holds the whole cluster. Use the variable, because a version that lacks this key rejects the file.
+	// finalize. If empty, automatic, unless the current upgrade began as manual. One manual node holds the
+	// whole cluster. Use the variable, because a version that lacks this key rejects the file.
 	Finalize string `toml:"finalize"`
 }
 
@@ -279,7 +280,7 @@ func DefaultConfig(data string, offset int) Config {
 		DNS:      DNSConfig{TTL: Duration(dnsd.DefaultTTL), RateLimit: dnsd.DefaultRateLimit},
 		Inbound:  defaultInbound(),
 		Outbound: OutboundConfig{Port: 25, DANE: "auto"},
-		Cluster:  ClusterConfig{Replicas: 3, Shards: 16, RebuildAfter: Duration(10 * time.Minute), Finalize: "automatic"},
+		Cluster:  ClusterConfig{Replicas: 3, Shards: 16, RebuildAfter: Duration(10 * time.Minute)},
 	}
 }
 

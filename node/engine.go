@@ -110,7 +110,7 @@ func (n *Node) openEngine(context.Context) (err error) {
 	n.member = cluster.NewMember(cluster.MemberConfig{
 		Folder: n.dataDir, Links: n.links, Host: e.host, Replicas: e.replicas, Directory: e.directory, State: e.state, Table: n.table,
 		Hostname: n.cfg.Node.Hostname, Quota: e.quota, Load: n.load, Stopped: e.stopped, LeaderChanged: n.leaderChanged, Logger: n.cfg.Logger, Metrics: n.metrics,
-		ManualFinalize: n.cfg.Cluster.Finalize == "manual",
+		Finalize: n.cfg.Cluster.Finalize,
 	})
 	err = n.links.Lineage().RecordStart(lineage.Engine{Log: e.log, Host: e.host, Directory: e.directory, Stamp: n.member.Stamp})
 	if err != nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
@@ -40,4 +41,21 @@ func (c *clusterFinalizeCmd) confirm(ctx context.Context, io stdio) error {
 		return err
 	}
 	return io.confirm(ctx, "After this, no node can go back to the previous version.")
+}
+
+// checkFinalizeSpelling rejects a variable such as COVEY_CLUSTER_FINALISE. The usual warning would come
+// too late, because the node may finalize the upgrade a second after its start.
+func checkFinalizeSpelling(env environ) error {
+	want := envName("cluster.finalize")
+	if env.get(want) != "" {
+		return nil
+	}
+	for _, entry := range env {
+		name, value, _ := strings.Cut(entry, "=")
+		similar := name == variablePrefix+"FINALIZE" || editDistance(name, want) <= 2
+		if similar && value == "manual" {
+			return fmt.Errorf("unknown environment variable %s: rename it to %s, or an upgrade would be finalized automatically", name, want)
+		}
+	}
+	return nil
 }

@@ -81,6 +81,9 @@ func (c *serveCmd) runWith(ctx context.Context, io stdio, adjust func(*node.Conf
 	if err != nil {
 		return err
 	}
+	if err := checkFinalizeSpelling(io.env); err != nil {
+		return err
+	}
 	if err := src.checkDataPresent(cfg); err != nil {
 		return err
 	}

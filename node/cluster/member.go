@@ -42,7 +42,7 @@ type MemberConfig struct {
 	Quota     *quota.Board
 	Hostname  string
 
-	ManualFinalize bool // upgrades wait for covey cluster finalize
+	Finalize string // the value of [cluster] finalize; may be empty
 
 	Load    func() membership.Load // this node's load, for gossip
 	Stopped <-chan struct{}        // closed when Host has stopped

@@ -10,7 +10,7 @@ func newUpgrade(cfg MemberConfig) *upgrade.Service {
 	s := &upgrade.Service{
 		Self:        cfg.Folder.ID,
 		Supported:   cfg.Links.cfg.Level,
-		Manual:      cfg.ManualFinalize,
+		Mode:        upgrade.Mode(cfg.Finalize),
 		Directory:   cfg.Directory,
 		Logger:      cfg.Logger.With("component", "node"),
 		SupportedBy: cfg.Links.lineage.SupportedBy,

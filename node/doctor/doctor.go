@@ -128,6 +128,9 @@ func (d *Doctor) CheckNode(s admin.Status) {
 	if s.Redundancy != nil {
 		d.passUnlessReported("replicas", s.Redundancy.Summary())
 	}
+	if s.Upgrade != nil && s.Upgrade.Waiting {
+		d.Add("node", admin.FindingWarning, "the upgrade is not finalized, so newer features are off", "run `covey cluster finalize` when you no longer need to be able to go back")
+	}
 	if s.ShardAdvice != "" {
 		d.Add("node", admin.FindingWarning, s.ShardAdvice, "")
 	}

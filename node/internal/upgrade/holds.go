@@ -15,7 +15,7 @@ import (
 const holdsText = "setup.finalize"
 
 // holds maps each manual node to the level that it supports. A hold ends when the cluster reaches that
-// level, or when the node starts without the setting. It outlasts the node's removal, so that a takeover
+// level, or when the node withdraws it (see Mode). It outlasts the node's removal, so that a takeover
 // from the only manual node does not finalize the upgrade.
 type holds map[covey.NodeID]uint32
 

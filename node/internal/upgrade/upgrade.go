@@ -8,6 +8,7 @@ package upgrade
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"time"
@@ -20,11 +21,22 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
+// A Mode is a value of [cluster] finalize.
+type Mode string
+
+// The modes. Default is like Automatic, but keeps a hold that the node has placed for this upgrade.
+// Otherwise one start by hand, outside the service and its variables, would end the way back.
+const (
+	Default   Mode = ""
+	Automatic Mode = "automatic"
+	Manual    Mode = "manual"
+)
+
 // A Service is one node's part in upgrades. All fields are required. It is safe for concurrent use.
 type Service struct {
 	Self      covey.NodeID
 	Supported uint32 // the highest level that this node supports
-	Manual    bool
+	Mode      Mode
 	Directory *directory.Service
 	Logger    *slog.Logger
 
@@ -47,12 +59,16 @@ func (s *Service) RecordHold(ctx context.Context) error {
 	})
 }
 
-// holdsIn returns the holds in text, but takes this node's from its configuration.
+// holdsIn returns the holds in text, with this node's as its mode requires.
 func (s *Service) holdsIn(text string, level uint32) holds {
 	h := parseHolds(text, level)
-	delete(h, s.Self)
-	if s.Manual && s.Supported > level {
+	me, _ := s.Directory.Node(s.Self)
+	upgradedNow := me.Level <= level // any hold is from before the node went back
+	switch {
+	case s.Mode == Manual && s.Supported > level:
 		h[s.Self] = s.Supported
+	case s.Mode == Automatic, upgradedNow && s.Supported > level:
+		delete(h, s.Self)
 	}
 	return h
 }
@@ -116,7 +132,7 @@ func (s *Service) FinalizeUnlessHeld(ctx context.Context) error {
 func (s *Service) Finalize(ctx context.Context) (admin.Finalized, error) {
 	p, err := s.awaitReports(ctx)
 	if err != nil {
-		return admin.Finalized{}, err
+		return admin.Finalized{}, fmt.Errorf("nothing was changed, because finalizing needs a quorum (see `covey status`): %w", err)
 	}
 	if p.newest <= p.current {
 		return admin.Finalized{Level: p.current, PreviousLevel: p.current}, nil
@@ -126,7 +142,7 @@ func (s *Service) Finalize(ctx context.Context) (admin.Finalized, error) {
 			"cannot finalize the upgrade while some nodes run an older version of Covey: upgrade or remove %s first (see `covey node list`)", strings.Join(p.older, ", "))
 	}
 	if err := s.raise(ctx, p); err != nil {
-		return admin.Finalized{}, err
+		return admin.Finalized{}, fmt.Errorf("%w; `covey status` shows whether the upgrade is finalized, and the command is safe to repeat", err)
 	}
 	return admin.Finalized{Level: s.Directory.Level(), PreviousLevel: p.current}, nil
 }
@@ -156,7 +172,7 @@ func (s *Service) raise(ctx context.Context, p progress) error {
 	}
 	level := s.Directory.Level()
 	if level == p.current {
-		return covey.Errorf(covey.Conflict, "a node was downgraded while the upgrade was being finalized; see `covey status`")
+		return covey.Errorf(covey.Conflict, "a node was downgraded while the upgrade was being finalized")
 	}
 	s.Logger.Info("upgrade finalized", "cluster_level", level, "previous_level", p.current)
 	return nil

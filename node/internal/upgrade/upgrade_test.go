@@ -20,8 +20,6 @@ const (
 	before, after = directory.Level - 1, directory.Level
 
 	a, b, c = directorytest.Node, directorytest.Node + 1, directorytest.Node + 2
-
-	automatic, manual = "automatic", "manual"
 )
 
 // A cluster has the members a, b and c, which share one directory.
@@ -51,14 +49,14 @@ func (k cluster) must(err error) {
 }
 
 // service returns the Service of an upgraded node that has reported nothing yet.
-func (k cluster) service(id covey.NodeID, mode string) *Service {
+func (k cluster) service(id covey.NodeID, mode Mode) *Service {
 	return &Service{
-		Self: id, Supported: after, Manual: mode == manual, Directory: k.dir, Logger: slog.New(slog.DiscardHandler),
+		Self: id, Supported: after, Mode: mode, Directory: k.dir, Logger: slog.New(slog.DiscardHandler),
 		SupportedBy: func(id covey.NodeID) (uint32, bool) { return k.linked[id], k.linked[id] != 0 },
 	}
 }
 
-func (k cluster) upgrade(id covey.NodeID, mode string) *Service {
+func (k cluster) upgrade(id covey.NodeID, mode Mode) *Service {
 	s := k.service(id, mode)
 	k.must(s.RecordHold(k.t.Context()))
 	k.must(k.dir.UpdateNode(k.t.Context(), id, directory.NodeInfo{Level: after}))
@@ -92,11 +90,11 @@ func (k cluster) wantRefusal(s *Service, older covey.NodeID) {
 
 func TestAutomaticFinalization(t *testing.T) {
 	withCluster(t, func(k cluster) {
-		leader := k.upgrade(a, automatic)
-		k.upgrade(b, automatic)
+		leader := k.upgrade(a, Default)
+		k.upgrade(b, Automatic)
 		k.wantRefusal(leader, c)
 		k.wantPending(leader, &admin.Upgrade{Level: after, ManualNodes: []string{}})
-		k.upgrade(c, automatic)
+		k.upgrade(c, Automatic)
 		k.wantLevel(leader, after)
 		k.wantPending(leader, nil)
 	})
@@ -104,10 +102,10 @@ func TestAutomaticFinalization(t *testing.T) {
 
 func TestOneManualNodeHoldsTheCluster(t *testing.T) {
 	withCluster(t, func(k cluster) {
-		leader := k.upgrade(a, automatic)
-		holder := k.upgrade(b, manual)
+		leader := k.upgrade(a, Default)
+		holder := k.upgrade(b, Manual)
 		k.wantPending(leader, &admin.Upgrade{Level: after, ManualNodes: []string{b.String()}})
-		k.upgrade(c, automatic)
+		k.upgrade(c, Automatic)
 		k.wantLevel(leader, before)
 		k.wantPending(leader, &admin.Upgrade{Level: after, ManualNodes: []string{b.String()}, Waiting: true})
 		for _, previous := range []uint32{before, after} {
@@ -127,9 +125,9 @@ func TestOneManualNodeHoldsTheCluster(t *testing.T) {
 
 func TestHoldOutlastsItsNode(t *testing.T) {
 	withCluster(t, func(k cluster) {
-		leader := k.upgrade(a, automatic)
-		k.upgrade(b, manual)
-		k.upgrade(c, automatic)
+		leader := k.upgrade(a, Default)
+		k.upgrade(b, Manual)
+		k.upgrade(c, Automatic)
 		k.must(k.dir.RemoveNode(k.t.Context(), b, 0))
 		k.wantLevel(leader, before)
 		_, err := leader.Finalize(k.t.Context())
@@ -140,21 +138,34 @@ func TestHoldOutlastsItsNode(t *testing.T) {
 
 func TestNodeEndsOnlyItsOwnHold(t *testing.T) {
 	withCluster(t, func(k cluster) {
-		leader := k.upgrade(a, automatic)
-		k.upgrade(b, manual)
-		k.proposer.Before(func() { k.upgrade(c, manual) })
-		k.upgrade(b, automatic)
+		leader := k.upgrade(a, Default)
+		k.upgrade(b, Manual)
+		k.proposer.Before(func() { k.upgrade(c, Manual) })
+		k.upgrade(b, Automatic)
 		k.wantLevel(leader, before)
-		k.upgrade(c, automatic)
+		k.upgrade(c, Automatic)
 		k.wantLevel(leader, after)
+	})
+}
+
+func TestStartWithoutTheSettingKeepsTheHold(t *testing.T) {
+	withCluster(t, func(k cluster) {
+		k.upgrade(a, Manual)
+		k.upgrade(b, Default)
+		k.upgrade(c, Default)
+		k.wantLevel(k.upgrade(a, Default), before)
+
+		// After going back, the next upgrade is a new one.
+		k.must(k.dir.UpdateNode(k.t.Context(), a, directory.NodeInfo{Level: before}))
+		k.wantLevel(k.upgrade(a, Default), after)
 	})
 }
 
 func TestDowngradeCountsBeforeItIsReported(t *testing.T) {
 	withCluster(t, func(k cluster) {
-		leader := k.upgrade(a, automatic)
-		k.upgrade(b, automatic)
-		k.upgrade(c, automatic)
+		leader := k.upgrade(a, Default)
+		k.upgrade(b, Automatic)
+		k.upgrade(c, Automatic)
 		k.linked[c] = before
 		k.wantRefusal(leader, c)
 	})
@@ -162,15 +173,15 @@ func TestDowngradeCountsBeforeItIsReported(t *testing.T) {
 
 func TestFinalizeWaitsForANodeThatHasJustStarted(t *testing.T) {
 	withCluster(t, func(k cluster) {
-		k.upgrade(b, manual)
-		k.upgrade(c, manual)
+		k.upgrade(b, Manual)
+		k.upgrade(c, Manual)
 		done := make(chan error, 1)
 		go func() {
-			_, err := k.service(a, manual).Finalize(k.t.Context())
+			_, err := k.service(a, Manual).Finalize(k.t.Context())
 			done <- err
 		}()
 		synctest.Wait()
-		s := k.upgrade(a, manual)
+		s := k.upgrade(a, Manual)
 		k.must(<-done)
 		k.wantLevel(s, after)
 	})

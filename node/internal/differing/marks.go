@@ -70,11 +70,25 @@ func (m Marks) Update(c admin.Comparison) {
 	}
 	old := m[c.Shard]
 	delete(m, c.Shard)
+	disputing := 0   // differing from a replica that is known to be wrong proves nothing
+	settled := false // one side of an earlier dispute has found a majority
+	for _, r := range c.Replicas {
+		if r.Differs && old[r.Node] != Outvoted {
+			disputing++
+		}
+		if r.State == admin.ContentsOK && old[r.Node] == Disputed {
+			settled = true
+		}
+	}
 	for _, r := range c.Replicas {
 		switch {
 		case r.Differs && c.NoMajority && old[r.Node] != Outvoted:
-			m.set(c.Shard, r.Node, Disputed)
+			if disputing > 1 || old[r.Node] == Disputed {
+				m.set(c.Shard, r.Node, Disputed)
+			}
 		case r.Differs:
+			m.set(c.Shard, r.Node, Outvoted)
+		case r.State == admin.ContentsNotCompared && old[r.Node] == Disputed && settled:
 			m.set(c.Shard, r.Node, Outvoted)
 		case r.State == admin.ContentsNotCompared && old[r.Node] != "":
 			m.set(c.Shard, r.Node, old[r.Node])

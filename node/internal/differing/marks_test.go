@@ -39,6 +39,8 @@ func TestMarks(t *testing.T) {
 		{"xx", nodes{2, 1}, nodes{1}},
 		{"xx", nodes{3, 2}, nil},
 		{"xx?,x==", all, nodes{1}},
+		{"xx?,?==", all, nodes{1}},
+		{"x==,xx?,x?x", all, nodes{1}},
 	} {
 		m := Marks{}
 		for replicas := range strings.SplitSeq(tt.comparisons, ",") {

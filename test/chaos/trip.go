@@ -106,15 +106,15 @@ func (t *trip) prepare() error {
 	return inOrder(t.createWitness, t.scheduleBackups)()
 }
 
-// upgrade begins with the manual node, unless the cluster is a pair.
+// upgrade ends with the manual node, so the level must not rise between the moments at which the
+// cluster learns its version and its setting.
 func (t *trip) upgrade() error {
-	return t.roll(t.newBin, t.c.hosts, t.checkMixed)
+	return t.roll(t.newBin, t.manualLast(), t.checkMixed)
 }
 
-// upgradeAgain ends with the manual node, so the level must not rise between the moments at which the
-// cluster learns its version and its setting.
+// upgradeAgain begins with the manual node, unless the cluster is a pair.
 func (t *trip) upgradeAgain() error {
-	if err := t.roll(t.newBin, t.manualLast(), t.checkLevel); err != nil {
+	if err := t.roll(t.newBin, t.c.hosts, t.checkLevel); err != nil {
 		return err
 	}
 	return t.levelHolds()

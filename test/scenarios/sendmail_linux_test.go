@@ -57,6 +57,7 @@ func newMailHost(t *testing.T, install, unpack []string) mailHost {
 		command(t, "", "sh", "-c", `tar -C "$1" -c . | tar -C "$2" -x --keep-directory-symlink`, "sh", prefix, root)
 	}
 	command(t, "", "install", covey, root+"/usr/bin/covey")
+	command(t, "", "install", "-D", "../../deploy/covey.toml", root+"/usr/share/covey/covey.toml")
 	command(t, "", "install", "../../deploy/package/postinstall", "testdata/sendmail.sh", root)
 	h := mailHost(root)
 	h.must(t, "root", `

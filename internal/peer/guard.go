@@ -17,10 +17,15 @@ type Guard interface {
 	AdmitLink(from covey.NodeID) error
 	// AdmitNode is called for each inbound link and stream.
 	AdmitNode(from covey.NodeID) error
-	// CheckVersion returns an error if a node is too old for links and streams. Recheck closes them.
-	CheckVersion(covey.NodeID) error
 	// Err returns an error if this node may have no links or streams at all. Recheck closes them.
 	Err() error
+}
+
+// A VersionGuard is a Guard that also knows the versions of other nodes.
+type VersionGuard interface {
+	Guard
+	// CheckVersion returns an error if a node is too old for links and streams. Recheck closes them.
+	CheckVersion(covey.NodeID) error
 }
 
 // SetGuard sets the Guard. Call it before Config.Pin knows any member.

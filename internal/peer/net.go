@@ -259,8 +259,10 @@ func (n *Net) check(c class, r Remote, ca []byte) error {
 		if err := n.loadGuard().Err(); err != nil {
 			return &refusal{refusedDisk, err}
 		}
-		if err := n.loadGuard().CheckVersion(r.Node); err != nil {
-			return &refusal{refusedNode, err}
+		if guard, ok := n.loadGuard().(VersionGuard); ok {
+			if err := guard.CheckVersion(r.Node); err != nil {
+				return &refusal{refusedNode, err}
+			}
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/peer"
 )
 
 // levels is the part of a message that keeps a node out if it is too old for the cluster. Its own data
@@ -49,7 +50,9 @@ func (c *Checker) SupportedBy(id covey.NodeID) (level uint32, checked bool) {
 	return level, checked
 }
 
-// CheckVersion implements peer.Guard. Versions that send no levels do not stop by themselves, and would
+var _ peer.VersionGuard = (*Checker)(nil)
+
+// CheckVersion implements peer.VersionGuard. Versions that send no levels do not stop by themselves, and would
 // serve clients from an outdated directory if they had links.
 func (c *Checker) CheckVersion(id covey.NodeID) error {
 	supported, checked := c.SupportedBy(id)

@@ -150,3 +150,7 @@ const LevelPush = feature.LevelPush
 // LevelOptions adds the named options of domains and accounts, and application routes (directory command
 // version 22). It also adds the login domain, yescrypt hashes and Sieve's include extension.
 const LevelOptions = feature.LevelOptions
+
+// LevelHosting adds plans, pending and suspended domains (directory command version 23), and the other
+// settings for hosting customers. Older versions would not enforce them.
+const LevelHosting = feature.LevelHosting

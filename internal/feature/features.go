@@ -157,4 +157,8 @@ var (
 	SieveInclude      = Feature{level: LevelOptions, name: "Sieve's include extension"}
 	TrashExpiry       = Feature{level: LevelOptions, name: "Trash expiry"}
 	Unblock           = Feature{level: LevelOptions, name: "the command to lift login blocks"}
+
+	Plans          = Feature{level: LevelHosting, name: "plans for domains"}
+	PendingDomains = Feature{level: LevelHosting, name: "pending domains"}
+	Suspension     = Feature{level: LevelHosting, name: "the suspension of domains"}
 )

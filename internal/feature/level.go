@@ -2,7 +2,7 @@ package feature
 
 // Newest is the highest cluster level that this version supports. Add a level whenever commands or
 // the protocol between nodes change in a way that earlier versions would not understand.
-const Newest = LevelOptions
+const Newest = LevelHosting
 
 // The cluster levels. Package directory publishes them, and describes what each adds to the formats.
 // All other code names a Feature.
@@ -50,4 +50,5 @@ const (
 	LevelReceivers      = 35
 	LevelPush           = 36
 	LevelOptions        = 37
+	LevelHosting        = 38
 )

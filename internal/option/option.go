@@ -20,6 +20,14 @@ const (
 	Deny        = "deny"         // a list of services, separated by commas
 	SendOnly    = "send_only"    // On
 	TrashExpiry = "trash_expiry" // seconds, or "0" for off
+
+	Pending          = "pending"           // On
+	Suspended        = "suspended"         // On
+	MaxAccounts      = "max_accounts"      // a number, which can be 0
+	MaxAliases       = "max_aliases"       // a number, which can be 0
+	TotalQuota       = "total_quota"       // bytes
+	DefaultQuota     = "default_quota"     // bytes
+	HourlyRecipients = "hourly_recipients" // a number above 0
 )
 
 // On is the text of a switch that is turned on.

@@ -15,6 +15,36 @@ func DomainOptions() Table {
 		Help:     "Delete messages this long after they enter Trash or this is changed, whichever is later: from 1h to 3650d, off, or default for the cluster's setting.",
 		Warning:  deletesTrash,
 		Inherits: true,
+	}, {
+		Name: option.Pending, Label: "Pending", Type: onOff(), Default: "off", Feature: feature.PendingDomains,
+		Help:         "Treat the domain as hosted elsewhere: mail from other domains follows its MX, and its accounts cannot send. They can log in and receive mail on port 25.",
+		Warning:      "Once the domain is no longer pending, it gets the mail of all other domains here, whatever its MX says. While it is pending, its accounts cannot send.",
+		OperatorOnly: true,
+	}, {
+		Name: option.Suspended, Label: "Suspended", Type: onOff(), Default: "off", Feature: feature.Suspension,
+		Help:         "Deny the domain's logins, sending and admins. Mail still arrives, and queued mail waits.",
+		Warning:      "Suspending the domain ends the sessions of all its accounts.",
+		OperatorOnly: true,
+	}, {
+		Name: option.MaxAccounts, Label: "Maximum accounts", Type: countLimit(), Default: unlimited, Feature: feature.Plans,
+		Help:         "The number of accounts that the domain can have, or unlimited.",
+		OperatorOnly: true,
+	}, {
+		Name: option.MaxAliases, Label: "Maximum aliases", Type: countLimit(), Default: unlimited, Feature: feature.Plans,
+		Help:         "The number of aliases and lists that the domain can have, or unlimited. 0 allows no aliases.",
+		OperatorOnly: true,
+	}, {
+		Name: option.TotalQuota, Label: "Total quota", Type: planSize(), Default: "none", Feature: feature.Plans,
+		Help:         "The limit on the sum of the quotas of the domain's accounts, such as 50GiB, or none. With a limit, each new account needs a quota.",
+		OperatorOnly: true,
+	}, {
+		Name: option.DefaultQuota, Label: "Default quota", Type: planSize(), Default: "none", Feature: feature.Plans,
+		Help:         "The quota of the domain's new accounts, such as 5GiB, or none to use the cluster's default.",
+		OperatorOnly: true,
+	}, {
+		Name: option.HourlyRecipients, Label: "Recipients per hour", Type: rateLimit(), Default: unlimited, Feature: feature.Plans,
+		Help:         "The number of recipients in other domains that the whole domain can send or forward to in an hour on each node, or unlimited. More are deferred.",
+		OperatorOnly: true,
 	}}}
 }
 

@@ -1,0 +1,57 @@
+package settings
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+const unlimited = "unlimited"
+
+// countLimit is a number of objects, or -1 for no limit. Unlike in a size, 0 is a limit: a plan can
+// allow no aliases.
+func countLimit() Type {
+	return newType(Type{JSON: "integer", Placeholder: "N|unlimited"}, parseCount, formatCount)
+}
+
+// rateLimit is a countLimit that cannot be 0, which would defer mail until it expires.
+func rateLimit() Type {
+	return newType(countLimit(), func(s string) (int64, error) {
+		n, err := parseCount(s)
+		if err == nil && n == 0 {
+			return 0, errors.New("0 is not a limit: use unlimited, or suspend the domain to stop its mail")
+		}
+		return n, err
+	}, formatCount)
+}
+
+func parseCount(s string) (int64, error) {
+	switch strings.ToLower(s) {
+	case unlimited, "none", "off", "-1":
+		return -1, nil
+	}
+	n, err := strconv.ParseUint(s, 10, 31)
+	if err != nil {
+		return 0, fmt.Errorf("%.64q: expected a number up to 2147483647, or unlimited", s)
+	}
+	return int64(n), nil
+}
+
+func formatCount(n int64) string {
+	if n < 0 {
+		return unlimited
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+// planSize is a sizeLimit that has no level above it, so that "default" is the same as "none".
+func planSize() Type {
+	return newType(sizeLimit(), func(s string) (int64, error) {
+		if s == unlimited || s == "default" {
+			return 0, nil
+		}
+		bytes, err := ParseQuota(s)
+		return max(bytes, 0), err
+	}, FormatQuota)
+}

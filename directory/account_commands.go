@@ -137,7 +137,7 @@ func (s *State) insertAccount(a NewAccount, d domain, template Account) (AddResu
 		ID: id, Shard: shard, Quota: quota, Created: unixTime(created),
 		Migrating: template.Migrating, OnOldServer: template.OnOldServer,
 	}})
-	if err := s.count(a.Address.Domain, 1, 0); err != nil {
+	if err := (domainStore{s}).countAccount(a.Address.Domain, quota, 1); err != nil {
 		return AddResult{}, err
 	}
 	err := s.db.exec("INSERT INTO account VALUES (?, ?, ?, ?, ?, ?, ?, 0, ?, 0, ?)",
@@ -222,7 +222,7 @@ func (s *State) deleteAccount(a *Credentials) error {
 	if err := s.dropShares(a.ID); err != nil {
 		return err
 	}
-	return s.count(a.Address.Domain, -1, 0)
+	return domainStore{s}.countAccount(a.Address.Domain, a.Quota, -1)
 }
 
 func (db *database) putDrop(d Drop) error {
@@ -294,9 +294,7 @@ func (c SetAccount) apply(s *State) (any, error) {
 	}
 	current.account.Quota, current.account.Disabled = quota, disabled
 	s.publishEntry(c.Address, current.entry())
-	if quota != oldQuota {
-		s.quotaChanges = append(s.quotaChanges, a.Account)
-	}
+	domainStore{s}.changeQuota(a.Account, oldQuota)
 	return nil, s.db.exec("UPDATE account SET quota = ?, disabled = ? WHERE id = ?+0", quota, disabled, int64(a.ID))
 }
 

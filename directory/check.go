@@ -64,6 +64,9 @@ func (s *State) checkTables(addresses addressCheck, report func(format string, a
 	if err := s.checkCounts(report); err != nil {
 		return err
 	}
+	if err := (domainStore{s}).checkAssigned(report); err != nil {
+		return err
+	}
 	if err := addresses.run(s.db, report); err != nil {
 		return err
 	}

@@ -416,7 +416,7 @@ func (s *State) insertDumped(a DumpedAccount) error {
 	s.meta.unverified += lacksVerifier(a.Hash, a.Verifier)
 	s.viewMu.Unlock()
 	s.publishEntry(addr, entry{kindAccount, a.Account()})
-	if err := s.count(addr.Domain, 1, 0); err != nil {
+	if err := (domainStore{s}).countAccount(addr.Domain, a.Quota, 1); err != nil {
 		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(a.Info)) {

@@ -97,9 +97,7 @@ func (s *State) replaceAccount(old, updated Credentials) error {
 	if updated.Disabled && !old.Disabled {
 		s.endSessions(old.ID)
 	}
-	if updated.Quota != old.Quota {
-		s.quotaChanges = append(s.quotaChanges, updated.Account)
-	}
+	domainStore{s}.changeQuota(updated.Account, old.Quota)
 	s.publishEntry(updated.Address, row{account: &updated}.entry())
 	return s.db.exec("UPDATE account SET quota = ?, disabled = ?, origin = ? WHERE id = ?+0", updated.Quota, updated.Disabled, int64(updated.Origin), int64(updated.ID))
 }

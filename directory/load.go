@@ -48,8 +48,13 @@ func (s *State) reload() error {
 		return err
 	}
 	h := newCaches(s.cfg)
-	if err := s.db.loadAddresses(h.addresses, h.spellings, m.accounts); err != nil {
+	sums := make(quotaSums)
+	if err := s.db.loadAddresses(h.addresses, h.spellings, sums, m.accounts); err != nil {
 		return err
+	}
+	for name, d := range domains {
+		d.assigned = sums[d.id]
+		domains[name] = d
 	}
 	if err := s.db.loadForwarders(h.forwarders); err != nil {
 		return err
@@ -78,14 +83,20 @@ func (s *State) reload() error {
 const minEntryBytes = 24
 
 // loadAddresses loads all addresses into the cache, unless they do not fit, and fills the index of
-// spellings.
-func (db *database) loadAddresses(a *addressCache, spellings spellingIndex, accounts int64) error {
+// spellings and the sums of quotas.
+func (db *database) loadAddresses(a *addressCache, spellings spellingIndex, sums quotaSums, accounts int64) error {
 	if accounts > int64(a.limit/minEntryBytes) {
 		a.discardAll()
+		if err := sums.load(db); err != nil {
+			return err
+		}
 		return db.eachAddressWhere(" WHERE "+localIsNotASCII, spellings.put)
 	}
 	return db.eachAddress(func(domain int64, local string, e entry) {
 		spellings.put(domain, local, e)
+		if e.kind == kindAccount {
+			sums.put(domain, e.account.Quota)
+		}
 		if a.complete {
 			a.put(domain, local, e)
 		}

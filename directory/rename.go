@@ -75,10 +75,10 @@ func (c RenameAccount) apply(s *State) (any, error) {
 	if err := s.touchAdmin(a.ID); err != nil {
 		return nil, err
 	}
-	if err := s.count(c.From.Domain, -1, 0); err != nil {
+	if err := (domainStore{s}).countAccount(c.From.Domain, a.Quota, -1); err != nil {
 		return nil, err
 	}
-	if err := s.count(c.To.Domain, 1, 0); err != nil {
+	if err := (domainStore{s}).countAccount(c.To.Domain, a.Quota, 1); err != nil {
 		return nil, err
 	}
 	var bindings []Binding

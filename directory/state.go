@@ -177,6 +177,7 @@ type domain struct {
 	created  time.Time
 	accounts int64
 	aliases  int64
+	assigned quotaSum
 	keys     []Key // in order of activation; copy-on-write
 	settings DomainSettings
 	options  option.Set

@@ -50,6 +50,7 @@ var layers = map[string]int{
 	"internal/service/copier":     6,
 	"internal/service/packtest":   6,
 	"internal/service/push":       6,
+	"internal/service/brand":      6,
 	"internal/service/unattended": 6,
 	"backup/restore":              7,
 	"migrate":                     7,

@@ -20,6 +20,7 @@ import (
 	"github.com/covey-mail/covey/console/api"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/httpd"
+	"github.com/covey-mail/covey/internal/service/brand"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/logon"
@@ -30,7 +31,7 @@ import (
 // Config configures a Server. Control, Directory and Logon are required.
 type Config struct {
 	Control   *control.Server
-	Directory *directory.Service // only for sessions; pages use Control
+	Directory *directory.Service // only for sessions and the brand; pages use Control
 	Logon     *logon.Service
 	SSO       *sso.Service // optional; enables OpenID Connect logins
 
@@ -76,6 +77,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	pages := http.NewServeMux()
 	pages.Handle("GET "+webui.AssetPath, s.renderer.assets)
+	pages.HandleFunc("GET "+brand.LogoPath, brand.Store{Directory: cfg.Directory}.ServeLogo)
 	for _, rt := range routes() {
 		pages.HandleFunc(rt.pattern, func(w http.ResponseWriter, r *http.Request) { s.serveRoute(rt, w, r) })
 	}

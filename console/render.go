@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/covey-mail/covey/internal/service/brand"
 	"github.com/covey-mail/covey/internal/webui"
 )
 
@@ -68,6 +69,7 @@ type view struct {
 	Title string
 	Page  any // the data specific to that template
 	Node  string
+	Brand brand.Brand
 
 	// The remaining fields are set only for a logged-in administrator.
 	User, Role string
@@ -151,7 +153,7 @@ func (v *request) show(name, title string, page any) error {
 // render buffers the output, so that a template error never results in a partial page. Pages are not
 // compressed: they hold the CSRF token next to text that outsiders control (BREACH).
 func (v *request) render(status int, name, title string, page any) {
-	p := view{Title: title, Page: page, request: v}
+	p := view{Title: title, Page: page, Brand: brand.Store{Directory: v.s.cfg.Directory}.Get(), request: v}
 	if v.session != nil {
 		p.User, p.Role, p.Node = v.session.account.Address.String(), roleLabel(v.caller.Role), v.s.cfg.Hostname
 		p.Sections, p.Notice = v.sections(), v.takeNotice()+v.notes

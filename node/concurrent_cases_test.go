@@ -13,6 +13,8 @@ import (
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/admin/settings"
+	"github.com/covey-mail/covey/internal/service/brand"
+	"github.com/covey-mail/covey/internal/service/brand/brandtest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/sso/ssotest"
 )
@@ -340,7 +342,9 @@ func otherSettingValue(s settings.Setting, current string) string {
 		return "7200"
 	case s.Type.JSON == "integer":
 		return "12"
-	case s.Name == "webmail_url":
+	case s.Type.IsImage:
+		return `"` + brand.DataURL(brandtest.PNG(8, 8)) + `"`
+	case s.Name == "webmail_url", s.Name == "help_url":
 		return `"https://mail.example.org"`
 	case s.Name == "time_zone":
 		return `"Asia/Tokyo"`

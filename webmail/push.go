@@ -87,7 +87,7 @@ func (v pushHandler) sendTest() error {
 	} else if err != nil {
 		return err
 	}
-	n := push.Notification{Title: "Covey", Body: v.lang.T("This is a test notification."), URL: "/", Tag: "test", Icon: v.s.pushIcon()}
+	n := push.Notification{Title: v.s.renderer.brand.Get().Title(), Body: v.lang.T("This is a test notification."), URL: "/", Tag: "test", Icon: v.s.pushIcon()}
 	r, err := v.s.cfg.Push.Test(v.r.Context(), v.account, d, n)
 	if err != nil {
 		return err
@@ -117,7 +117,12 @@ func (v pushHandler) begin() error {
 // RunPush sends the notifications of Config.Push until ctx is done.
 func (s *Server) RunPush(ctx context.Context) { s.cfg.Push.Run(ctx, s.composePush) }
 
-func (s *Server) pushIcon() string { return s.renderer.assets.URL("icon-192.png") }
+func (s *Server) pushIcon() string {
+	if b := s.renderer.brand.Get(); b.IconSize > 0 {
+		return b.LogoURL
+	}
+	return s.renderer.assets.URL("icon-192.png")
+}
 
 // composePush implements push.Composer. It makes the checks of serveAccount.
 func (s *Server) composePush(ctx context.Context, news push.News) (*push.Notification, error) {

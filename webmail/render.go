@@ -18,6 +18,7 @@ import (
 
 	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/internal/service/brand"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/submission"
@@ -49,6 +50,7 @@ type renderer struct {
 	zone   *time.Location
 	now    func() time.Time
 	marker timeMarker
+	brand  brand.Store
 }
 
 var gzipPool sync.Pool // of *gzip.Writer; each needs about 1 MiB, far more than a page
@@ -58,6 +60,8 @@ type pageData struct {
 	name  string
 	Title string
 	Page  any // the data specific to that template
+
+	Brand brand.Brand // set by the renderer
 
 	// The remaining fields are set only for a logged-in user.
 	User    string
@@ -137,7 +141,7 @@ func newRenderer(zone *time.Location, now func() time.Time) (*renderer, error) {
 
 // variant returns a renderer for a language. It parses each page on first use.
 func (rd *renderer) variant(lang *i18n.Language) *renderer {
-	rd = &renderer{pages: make(map[string]func() (*template.Template, error)), assets: rd.assets, zone: rd.zone, lang: lang, now: rd.now, marker: rd.marker}
+	rd = &renderer{pages: make(map[string]func() (*template.Template, error)), assets: rd.assets, zone: rd.zone, lang: lang, now: rd.now, marker: rd.marker, brand: rd.brand}
 	shared := sync.OnceValues(func() (*template.Template, error) {
 		base := webui.Templates(rd.assets).Funcs(lang.Funcs()).Funcs(template.FuncMap{
 			"when": rd.marker.short, "date": rd.marker.long, "newID": submission.NewID, "iso": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
@@ -184,7 +188,7 @@ func (rd *renderer) execute(w io.Writer, layout string, v pageData) error {
 	if err != nil {
 		return err
 	}
-	v.lang = rd.lang
+	v.lang, v.Brand = rd.lang, rd.brand.Get()
 	return t.ExecuteTemplate(timeWriter{w, rd}, layout, v)
 }
 

@@ -2,6 +2,7 @@ package webmail
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 )
 
@@ -37,12 +38,20 @@ func (s *Server) serveManifest(w http.ResponseWriter, _ *http.Request) {
 	h.Set("Content-Type", "application/manifest+json")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "public, max-age=86400")
-	_ = json.NewEncoder(w).Encode(manifest{ // the browser may have disconnected
+	m := manifest{
 		ID: "/", Name: "Covey Mail", ShortName: "Covey", StartURL: "/", Scope: "/", Display: "standalone", Theme: deskColor, Background: deskColor,
 		Icons: []manifestIcon{
 			{url("icon-192.png"), "192x192", "image/png", "any"},
 			{url("icon-512.png"), "512x512", "image/png", "any"},
 			{url("icon-maskable.png"), "512x512", "image/png", "maskable"},
 		},
-	})
+	}
+	b := s.renderer.brand.Get()
+	if b.Name != "" {
+		m.Name, m.ShortName = b.Name, b.Name
+	}
+	if b.IconSize > 0 {
+		m.Icons = []manifestIcon{{b.LogoURL, fmt.Sprintf("%dx%[1]d", b.IconSize), "image/png", "any"}}
+	}
+	_ = json.NewEncoder(w).Encode(m) // the browser may have disconnected
 }

@@ -36,6 +36,7 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/meeting"
 	"github.com/covey-mail/covey/internal/keylimit"
 	"github.com/covey-mail/covey/internal/memory"
+	"github.com/covey-mail/covey/internal/service/brand"
 	"github.com/covey-mail/covey/internal/service/push"
 	"github.com/covey-mail/covey/junk"
 	"github.com/covey-mail/covey/logon"
@@ -233,6 +234,7 @@ func New(cfg Config) (*Server, error) {
 	if s.renderer, err = newRenderer(cfg.Zone, cfg.Now); err != nil {
 		return nil, err
 	}
+	s.renderer.brand = brand.Store{Directory: cfg.Directory}
 	s.http, err = httpd.New(httpd.Config{
 		Logon: cfg.Logon, Directory: cfg.Directory, Mailboxes: cfg.Mailboxes, Nodes: cfg.Nodes,
 		ClearText: cfg.ClearText, HTTPS: cfg.HTTPS, HSTS: cfg.HSTS, Proxies: cfg.Proxies, Now: cfg.Now, Logger: cfg.Logger, Metrics: cfg.Metrics,
@@ -247,6 +249,7 @@ func New(cfg Config) (*Server, error) {
 		httpd.Route{Pattern: "GET " + assetPath, Handler: s.serveAsset, Leader: s.serveAccount},
 		httpd.Route{Pattern: "GET /assets/", Handler: s.serveLocalAsset}, // used by pages from older versions
 		httpd.Route{Pattern: "GET " + manifestPath, Handler: s.serveManifest},
+		httpd.Route{Pattern: "GET " + brand.LogoPath, Handler: s.renderer.brand.ServeLogo},
 		httpd.Route{Pattern: "GET /login", Handler: s.showLogin},
 		httpd.Route{Pattern: "POST /login", Handler: s.logIn},
 	)

@@ -56,6 +56,11 @@ func (c *clusterSetCmd) request() (_ admin.Settings, err error) {
 			continue
 		}
 		text := flag.Elem().String()
+		if s.Type.IsImage {
+			if text, err = readLogo(text); err != nil {
+				return admin.Settings{}, fmt.Errorf("--%s: %w", s.Flag(), err)
+			}
+		}
 		if values[s.Field()], err = s.Type.Parse(text); errors.As(err, new(*strconv.NumError)) {
 			return admin.Settings{}, usageError(fmt.Sprintf("--%s requires an integer, got %q", s.Flag(), text))
 		} else if err != nil {

@@ -26,6 +26,15 @@
 		});
 	}
 
+	for (const chooser of document.querySelectorAll("input.image")) { // the form submits the file as a data URL
+		chooser.hidden = false;
+		chooser.addEventListener("change", () => {
+			const reader = new FileReader();
+			reader.onload = () => { chooser.previousElementSibling.value = reader.result; };
+			if (chooser.files.length) reader.readAsDataURL(chooser.files[0]);
+		});
+	}
+
 	const menu = document.querySelector(".account");
 	document.addEventListener("click", (e) => { if (!menu.contains(e.target)) menu.open = false; });
 	document.addEventListener("keydown", (e) => {

@@ -161,4 +161,5 @@ var (
 	Plans          = Feature{level: LevelHosting, name: "plans for domains"}
 	PendingDomains = Feature{level: LevelHosting, name: "pending domains"}
 	Suspension     = Feature{level: LevelHosting, name: "the suspension of domains"}
+	Branding       = Feature{level: LevelHosting, name: "branding"}
 )

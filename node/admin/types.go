@@ -367,6 +367,10 @@ type Settings struct {
 
 	AdvertiseSCRAM *bool `json:"advertise_scram,omitempty"` // SMTP and ManageSieve list SCRAM among their mechanisms
 
+	BrandName *string `json:"brand_name,omitempty"` // shown instead of Covey in webmail and the console
+	Logo      *string `json:"logo,omitempty"`       // a PNG file in a data URL
+	HelpURL   *string `json:"help_url,omitempty"`   // where users get help
+
 	TimeZone        *string `json:"time_zone,omitempty"`        // of dates in Sieve scripts: an IANA name or a POSIX TZ rule; empty for UTC
 	SieveExtensions string  `json:"sieve_extensions,omitempty"` // in a response: those that all nodes support, separated by spaces
 }

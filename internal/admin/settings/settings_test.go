@@ -17,6 +17,8 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/internal/service/brand"
+	"github.com/covey-mail/covey/internal/service/brand/brandtest"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -49,7 +51,9 @@ func otherValue(s Setting, current json.RawMessage) json.RawMessage {
 		return encode("example.org")
 	case s.Type.JSON == "integer":
 		return encode(decode[int64](current) + 1)
-	case s.Name == "webmail_url":
+	case s.Type.IsImage:
+		return encode(brand.DataURL(brandtest.PNG(8, 8)))
+	case s.Name == "webmail_url", s.Name == "help_url":
 		return encode("https://mail.example.org")
 	case s.Name == "time_zone":
 		return encode("Asia/Tokyo")

@@ -120,7 +120,7 @@ func (s Store) settings(batch *directory.SetSettings) []Setting {
 		Name: "time_zone", Label: "Time zone", Group: incoming, Type: text("ZONE"), Default: "UTC", Feature: feature.TimeZone,
 		Help:  "Time zone of the dates in Sieve scripts, such as Europe/Berlin. A new cluster has that of its first node.",
 		store: stored(d.TimeZone, d.SetTimeZone),
-	}}, slices.Concat(s.securitySettings(), s.mailSettings(), s.accountSettings())...)
+	}}, slices.Concat(s.securitySettings(), s.mailSettings(), s.accountSettings(), s.brandSettings())...)
 }
 
 // securitySettings is the part of the table that concerns passwords and privacy.

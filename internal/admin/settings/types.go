@@ -21,6 +21,7 @@ type Type struct {
 	Placeholder string   // in the command's help
 	Choices     []string // that the console offers; if empty, it shows a text field
 	IsList      bool     // the text is a list, separated by commas
+	IsImage     bool     // the text is a data URL, which the command and the console make from a file
 
 	Parse  func(string) (json.RawMessage, error)
 	Format func(json.RawMessage) string

@@ -66,8 +66,8 @@ type NewAccount struct {
 	Quota    int64  // in bytes; 0 for unlimited, or DefaultQuota
 }
 
-// DefaultQuota, used as an account's quota, selects the value that Settings.Quota has when the
-// command is applied.
+// DefaultQuota, used as an account's quota, selects the value that the domain's Plan.DefaultQuota, or
+// else Settings.Quota, has when the command is applied.
 const DefaultQuota = -1
 
 func (a NewAccount) append(b []byte) []byte {
@@ -105,8 +105,7 @@ func (s *State) addAccount(a NewAccount, c AddAccounts) (AddResult, error) {
 	switch {
 	case err != nil:
 		return AddResult{}, err
-	case current.origin() != FromCovey:
-		return s.takeOver(current, a, template)
+	case current.origin() != FromCovey: // taken over below
 	case current.targets != nil:
 		return AddResult{Err: covey.Errorf(covey.Exists, "%s is an alias; remove it first with `covey alias remove %s`", a.Address, a.Address)}, nil
 	case current.account != nil && !c.Update:
@@ -116,6 +115,18 @@ func (s *State) addAccount(a NewAccount, c AddAccounts) (AddResult, error) {
 	case current.account != nil:
 		return AddResult{Account: current.account.ID, Outcome: Updated}, s.replacePassword(*current.account, a.Hash, a.Verifier)
 	}
+	plans := planChecker{s: s}
+	if a.Quota, err = plans.resolveQuota(a.Address.Domain, a.Quota, s.meta.quota); err != nil {
+		return AddResult{}, err
+	}
+	if rejection, err := plans.checkAccount(a, current); err != nil {
+		return AddResult{}, err
+	} else if rejection != nil {
+		return AddResult{Err: rejection.(error)}, nil
+	}
+	if current.origin() != FromCovey {
+		return s.putAccount(current, a, d, template)
+	}
 	return s.insertAccount(a, d, template)
 }
 
@@ -124,9 +135,9 @@ func (s *State) insertAccount(a NewAccount, d domain, template Account) (AddResu
 	created := template.Created.Unix()
 	id := s.meta.nextAccount
 	shard := ShardFor(id, s.meta.shards)
-	quota := a.Quota
-	if quota == DefaultQuota {
-		quota = s.meta.quota
+	quota, err := planChecker{s: s}.resolveQuota(a.Address.Domain, a.Quota, s.meta.quota)
+	if err != nil {
+		return AddResult{}, err
 	}
 	s.updateMeta(func(m *meta) {
 		m.nextAccount++
@@ -140,7 +151,7 @@ func (s *State) insertAccount(a NewAccount, d domain, template Account) (AddResu
 	if err := (domainStore{s}).countAccount(a.Address.Domain, quota, 1); err != nil {
 		return AddResult{}, err
 	}
-	err := s.db.exec("INSERT INTO account VALUES (?, ?, ?, ?, ?, ?, ?, 0, ?, 0, ?)",
+	err = s.db.exec("INSERT INTO account VALUES (?, ?, ?, ?, ?, ?, ?, 0, ?, 0, ?)",
 		int64(id), d.id, a.Address.Local, int64(shard), a.Hash, a.Verifier, quota, created, template.migrationStage())
 	return AddResult{Account: id, Outcome: Added}, err
 }
@@ -279,8 +290,12 @@ func (c SetAccount) apply(s *State) (any, error) {
 	a := current.account
 	oldQuota, quota, disabled := a.Quota, a.Quota, a.Disabled
 	if c.Quota != nil {
-		if quota = *c.Quota; quota == DefaultQuota {
-			quota = s.meta.quota
+		plans := planChecker{s: s}
+		if quota, err = plans.resolveQuota(c.Address.Domain, *c.Quota, s.meta.quota); err != nil {
+			return nil, err
+		}
+		if rejection, err := plans.check(quotaChange(c.Address.Domain, oldQuota, quota)); rejection != nil || err != nil {
+			return rejection, err
 		}
 	}
 	if c.Disabled != nil {

@@ -77,11 +77,15 @@ func (s *State) editTargets(current row) (listEdit, error) {
 	return s.editList(current.references(), inAlias)
 }
 
-// putEdited is like putReferences, but checks the number of targets, since one address can stand for
-// several removed accounts. Its return values have the same meaning as in Command.apply.
+// putEdited is like putReferences, but checks the domain's plan, and the number of targets, since one
+// address can stand for several removed accounts. Its return values have the same meaning as in Command.apply.
 func (s *State) putEdited(a Alias, list []reference, current row) (any, error) {
 	if len(list) > maxListTargets {
 		return errTooManyTargets(a.Address), nil
+	}
+	a.Targets, _ = split(list)
+	if rejection, err := (planChecker{s: s}).checkAlias(a, current); rejection != nil || err != nil {
+		return rejection, err
 	}
 	return nil, s.putReferences(a, list, current)
 }

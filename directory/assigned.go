@@ -33,7 +33,10 @@ func (q quotaSum) add(quota, n int64) quotaSum {
 // exceeds reports whether the sum is greater than limit.
 func (q quotaSum) exceeds(limit int64) bool {
 	high := q.high + q.low>>32
-	return high > math.MaxInt32 || high<<32|q.low&math.MaxUint32 > limit
+	if high != limit>>32 {
+		return high > limit>>32
+	}
+	return q.low&math.MaxUint32 > limit&math.MaxUint32
 }
 
 // bytes returns the sum, or math.MaxInt64 if it is greater.

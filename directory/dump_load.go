@@ -104,6 +104,9 @@ func (c RestoreAccount) apply(s *State) (any, error) {
 	if rejection, err := s.checkFree(c.Address); rejection != nil || err != nil {
 		return rejection, err
 	}
+	if rejection, err := (planChecker{s: s}).check(accountChange(c.Address.Domain, a.Quota, 1)); rejection != nil || err != nil {
+		return rejection, err
+	}
 	if existing != nil || !c.KeepID {
 		a.ID = s.meta.nextAccount
 	}
@@ -151,6 +154,11 @@ func (s *Service) Load(ctx context.Context, d *Dump) error {
 	}
 	if !feature.Options.On(s.Level()) && d.NeedsLevelOptions() {
 		return feature.Options.Err()
+	}
+	for _, domain := range d.Domains {
+		if err := checkHostingOptions(domain.Options, s.Level()); err != nil {
+			return err
+		}
 	}
 	for _, c := range splitPage(d) {
 		if err := s.proposeDumped(ctx, c); err != nil {

@@ -50,14 +50,6 @@ func (c SyncAccount) apply(s *State) (any, error) {
 	return nil, err
 }
 
-// takeOver converts an external account or alias to an account managed by Covey.
-func (s *State) takeOver(current row, a NewAccount, template Account) (AddResult, error) {
-	if a.Quota == DefaultQuota {
-		a.Quota = s.meta.quota
-	}
-	return s.putAccount(current, a, s.domains[a.Address.Domain], template)
-}
-
 // putAccount creates an account or updates an external one, replacing any external alias at its
 // address. It copies Disabled and Origin from template, and a new account is as in insertAccount.
 func (s *State) putAccount(current row, a NewAccount, d domain, template Account) (AddResult, error) {

@@ -84,6 +84,9 @@ func (o Options) ChangeDomain(ctx context.Context, domain string, texts map[stri
 	if err := changes.Check(); err != nil {
 		return err
 	}
+	if err := checkHostingOptions(changes, s.Level()); err != nil {
+		return err
+	}
 	return s.submit(ctx, setDomainOptions{[]DumpedDomain{{Name: s.state.canonicalDomain(name), Options: changes}}})
 }
 
@@ -126,6 +129,20 @@ func checkOptions(accounts []DumpedAccount, level uint32) error {
 		if set != nil && !feature.Options.On(level) {
 			return feature.Options.Err()
 		}
+	}
+	return nil
+}
+
+// checkHostingOptions returns an error if some nodes would ignore a plan or a state in a domain's options.
+func checkHostingOptions(options option.Set, level uint32) error {
+	d := domain{options: options}
+	switch {
+	case d.pending():
+		return feature.PendingDomains.Require(level)
+	case d.suspended():
+		return feature.Suspension.Require(level)
+	case d.plan().IsSet():
+		return feature.Plans.Require(level)
 	}
 	return nil
 }

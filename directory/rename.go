@@ -49,6 +49,9 @@ func (c RenameAccount) apply(s *State) (any, error) {
 			return rejection, err
 		}
 	}
+	if rejection, err := (planChecker{s: s}).checkRename(c, a.Quota, replacesAlias); rejection != nil || err != nil {
+		return rejection, err
+	}
 	// The alias must still exist, or references to it could be mistaken for references to the old address.
 	if err = s.releaseAddress(a.Account); err == nil && replacesAlias {
 		// Readers keep seeing the alias until the account replaces it, so no mail is rejected meanwhile.

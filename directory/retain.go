@@ -143,6 +143,9 @@ func (c ReviveAccount) apply(s *State) (any, error) {
 	if rejection, err := s.checkFree(c.Address); rejection != nil || err != nil {
 		return rejection, err
 	}
+	if rejection, err := (planChecker{s: s}).check(accountChange(c.Address.Domain, a.Quota, 1)); rejection != nil || err != nil {
+		return rejection, err
+	}
 	if err := s.db.exec("DELETE FROM retained WHERE account = ?+0", int64(a.ID)); err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package delivery
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -48,16 +47,11 @@ func (s *Service) postmaster(ctx context.Context, domain string, accepted time.T
 // rejected (RFC 5321 section 4.5.1).
 func (s *Service) unknownPostmaster(ctx context.Context, to covey.Address) (Recipient, error) {
 	if to.Domain == "" {
-		index := directory.DomainIndex{Directory: s.cfg.Forward.Directory}
-		domains := index.Names()
-		if len(domains) == 0 {
+		domain := directory.NodePostmaster{Directory: s.cfg.Forward.Directory}.FallbackDomain()
+		if domain == "" {
 			return Recipient{}, directory.ErrNoDomain
 		}
-		first := max(0, slices.IndexFunc(domains, func(name string) bool {
-			d, _ := index.Lookup(name)
-			return d.Accounts > 0
-		}))
-		return s.expand(ctx, covey.Address{Local: postmasterName, Domain: domains[first]})
+		return s.expand(ctx, covey.Address{Local: postmasterName, Domain: domain})
 	}
 	// The address may be an alias whose accounts have been removed.
 	switch a, err := s.postmaster(ctx, to.Domain, time.Time{}); {

@@ -144,7 +144,7 @@ func (s *State) putAlias(c Alias, bindings []Binding, isNew bool) error {
 		if err != nil {
 			return err
 		}
-		s.db.byTarget.addTarget(from, i, reference{t, b})
+		s.db.byTarget.addTarget(from, c.Address.Domain, i, reference{t, b})
 	}
 	return nil
 }

@@ -150,6 +150,7 @@ func (c EditAlias) apply(s *State) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	edit = edit.heldIn(c.Address.Domain)
 	targets, _ := split(edit.old)
 	a, rejection := c.applyTo(Alias{Address: c.Address, Targets: targets, Origin: current.aliasOrigin, Options: current.aliasOptions}, edit.targets)
 	if rejection != nil {
@@ -157,6 +158,10 @@ func (c EditAlias) apply(s *State) (any, error) {
 	}
 	if c.Edit < RemoveTargets {
 		for _, t := range c.Targets {
+			if edit.isPending(t) || edit.keepsJoined(t) && current.aliasOptions&hasExternal != 0 {
+				a.Options |= hasExternal
+				continue
+			}
 			if _, local := s.domains[t.Domain]; !local {
 				a.Options |= hasExternal
 			}

@@ -53,11 +53,12 @@ type listEdit struct {
 	holder  holderKind
 	old     []reference                   // with their current addresses
 	targets []Target                      // the states of the old references
-	missing map[covey.Address][]reference // those that are Missing and whose addresses are still free
+	kept    map[covey.Address][]reference // those that are Missing and whose addresses are still free, and see heldIn
+	domain  string                        // of the alias or account that has the list; empty without heldIn
 }
 
 func (s *State) editList(old []reference, holder holderKind) (listEdit, error) {
-	e := listEdit{state: s, holder: holder, missing: make(map[covey.Address][]reference)}
+	e := listEdit{state: s, holder: holder, kept: make(map[covey.Address][]reference)}
 	for _, r := range old {
 		t, err := s.commandView().inspect(r)
 		if err != nil {
@@ -65,21 +66,25 @@ func (s *State) editList(old []reference, holder holderKind) (listEdit, error) {
 		}
 		r.to, e.targets = t.Address, append(e.targets, t)
 		if e.old = append(e.old, r); t.Missing && !t.Reassigned {
-			e.missing[r.to.Key()] = append(e.missing[r.to.Key()], r)
+			e.kept[r.to.Key()] = append(e.kept[r.to.Key()], r)
 		}
 	}
 	return e, nil
 }
 
-// has reports whether the list has a missing target with this address. Such a target can be saved
+// has reports whether the list has a missing target with this address, or one that hasJoined. Such a target can be saved
 // again, so that a list stays editable after one of its members has been removed.
-func (e listEdit) has(to covey.Address) bool { return e.missing[to.Key()] != nil }
+func (e listEdit) has(to covey.Address) bool { return e.kept[to.Key()] != nil }
 
 // bind returns the references for a list of addresses. A missing target keeps its binding.
 func (e listEdit) bind(addresses []covey.Address) (list []reference, err error) {
 	for _, to := range addresses {
 		if e.has(to) {
-			list = append(list, e.missing[to.Key()]...)
+			list = append(list, e.kept[to.Key()]...)
+			continue
+		}
+		if e.isPending(to) {
+			list = append(list, reference{to, Binding{Kind: toAddress}})
 			continue
 		}
 		b, err := e.state.bind(to, e.holder)
@@ -204,7 +209,7 @@ func (s *State) bindOld(r reference, holder holderKind) (_ reference, err error)
 // or they would pass to the next alias with the address.
 func (s *State) releaseAddress(a Account) error {
 	return s.rewriteNaming(a.Address, func(r reference) (reference, error) {
-		if r.Kind == toAccount || r.Kind == toNothing {
+		if r.Kind == toAccount || r.Kind == toNothing || s.followsMX(r) {
 			return r, nil
 		}
 		switch e, err := s.commandView().designate(r.to); {
@@ -242,6 +247,9 @@ func (s *State) releasePersonalAlias(addr covey.Address) error {
 func (s *State) releaseDomain(name string) error {
 	if !s.bindsReferences() {
 		return nil
+	}
+	if err := s.releaseNodePostmaster(name); err != nil {
+		return err
 	}
 	end := func(r reference) (reference, error) {
 		if r.to.Domain == name && (r.Kind == toAlias || r.Kind == toCatchAll) {

@@ -153,6 +153,7 @@ func (s *State) bindForwarding(c *Credentials, value []byte) error {
 	if err != nil {
 		return err
 	}
+	edit = edit.heldIn(c.Address.Domain)
 	var list []reference
 	for _, to := range decodeForwarding(value).To {
 		bound, err := edit.bind([]covey.Address{to})
@@ -284,7 +285,11 @@ func (s *State) putPostmaster(r reference) error {
 	return err
 }
 
+// rewritePostmaster rewrites Settings.Postmaster and the NodePostmaster.
 func (s *State) rewritePostmaster(f rewrite) error {
+	if err := s.rewriteNodePostmaster(f); err != nil {
+		return err
+	}
 	old := s.postmasterReference()
 	if old.to.IsZero() {
 		return nil

@@ -34,8 +34,8 @@ const postmaster = "postmaster"
 //   - for postmaster, Settings.Postmaster, or else the domain's oldest account;
 //   - the domain's application route, which has no accounts, or else its catch-all.
 //
-// "postmaster" without a domain resolves to Settings.Postmaster, or else to the postmaster of the
-// alphabetically first domain that has accounts. Aliases may be nested. Targets that form a loop,
+// "postmaster" without a domain resolves to the NodePostmaster, to Settings.Postmaster, or else to the
+// postmaster of NodePostmaster.FallbackDomain. Aliases may be nested. Targets that form a loop,
 // are nested more than 10 levels deep, or no longer exist are skipped. A withdrawn account is
 // skipped too, and its mail is not redirected.
 //
@@ -363,13 +363,15 @@ func (r *resolver) postmaster(domain string, depth int) error {
 
 // barePostmaster resolves "postmaster" without a domain.
 func (r *resolver) barePostmaster() error {
+	if found, err := r.nodePostmaster(); found || err != nil {
+		return err
+	}
 	if found, err := r.namedPostmaster(0); found || err != nil {
 		return err
 	}
-	for _, name := range r.state.domainNames() {
-		if d, ok := r.state.domain(name); ok && d.accounts > 0 {
-			return r.route(covey.Address{Local: postmaster, Domain: name}, 0)
-		}
+	name := r.state.postmasterDomain()
+	if d, _ := r.state.domain(name); d.accounts > 0 {
+		return r.route(covey.Address{Local: postmaster, Domain: name}, 0)
 	}
 	return nil
 }

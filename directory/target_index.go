@@ -32,7 +32,7 @@ func keyOf(to covey.Address) targetKey {
 	return targetKey(xxhash.Sum64String(to.Local + "@" + to.Domain))
 }
 
-// keyOfDomain returns the key of the references that the removal of a domain may end.
+// keyOfDomain returns the key of the references that the removal of a domain may end or break.
 func keyOfDomain(name string) targetKey { return targetKey(xxhash.Sum64String(name)) }
 
 // A referrer is an alias, or an existing or retained account that forwards.
@@ -71,9 +71,10 @@ func (x *targetIndex) add(p posting) {
 	x.size++
 }
 
-func (x *targetIndex) addTarget(alias *referrer, position int, r reference) {
+// addTarget indexes a target of an alias in the given domain.
+func (x *targetIndex) addTarget(alias *referrer, domain string, position int, r reference) {
 	x.add(posting{keyOf(r.to), int32(position), alias})
-	if r.Kind == toAlias || r.Kind == toCatchAll {
+	if r.Kind == toAlias || r.Kind == toCatchAll || r.Kind != toAddress && r.to.Domain != domain {
 		x.add(posting{keyOfDomain(r.to.Domain), int32(position), alias})
 	}
 }
@@ -118,11 +119,13 @@ func (db *database) postings(keys []targetKey) (list []posting, _ error) {
 func (db *database) loadTargetIndex() (targetIndex, error) {
 	x := targetIndex{buckets: make([][]posting, targetBuckets)}
 	alias := new(referrer) // shared by the rows of one alias
-	err := db.query("SELECT domain, local, position, target_local, target_domain, "+bindingColumns+" FROM alias WHERE position >= 0", nil, func(q *sqlite.Stmt) error {
+	const query = "SELECT domain, local, position, (SELECT name FROM domain WHERE id = alias.domain), target_local, target_domain, " +
+		bindingColumns + " FROM alias WHERE position >= 0"
+	err := db.query(query, nil, func(q *sqlite.Stmt) error {
 		if from := (referrer{q.ColumnInt64(0), q.ColumnText(1)}); from != *alias {
 			alias = new(from)
 		}
-		x.addTarget(alias, q.ColumnInt(2), scanReference(q, 3))
+		x.addTarget(alias, q.ColumnText(3), q.ColumnInt(2), scanReference(q, 4))
 		return nil
 	})
 	if err != nil {

@@ -348,6 +348,8 @@ func otherSettingValue(s settings.Setting, current string) string {
 		return `"https://mail.example.org"`
 	case s.Name == "time_zone":
 		return `"Asia/Tokyo"`
+	case s.Name == "postmaster":
+		return `"postmaster@d1.example"`
 	case s.Name == "login_domain":
 		return `"d1.example"`
 	}

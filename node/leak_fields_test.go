@@ -72,7 +72,7 @@ var publicFields = map[string]string{
 	"SendLimitsRequest":     "Name",
 	"SendersRequest":        "Address Senders",
 	"SessionsRequest":       "Address",
-	"Settings":              "LeaderZone LoginDomain AuthservID ClientHostname MTASTS MXHostnames SPFInclude WebmailURL BrandName Logo HelpURL TimeZone SieveExtensions",
+	"Settings":              "LeaderZone LoginDomain Postmaster AuthservID ClientHostname MTASTS MXHostnames SPFInclude WebmailURL BrandName Logo HelpURL TimeZone SieveExtensions",
 	"Share":                 "Address Delegate",
 	"SpamLearnRequest":      "Name",
 	"SpamResetRequest":      "Name",

@@ -159,6 +159,7 @@ var (
 	Unblock           = Feature{level: LevelOptions, name: "the command to lift login blocks"}
 
 	Plans          = Feature{level: LevelHosting, name: "plans for domains"}
+	NodePostmaster = Feature{level: LevelHosting, name: "the postmaster setting"}
 	PendingDomains = Feature{level: LevelHosting, name: "pending domains"}
 	Suspension     = Feature{level: LevelHosting, name: "the suspension of domains"}
 	Branding       = Feature{level: LevelHosting, name: "branding"}

@@ -347,6 +347,8 @@ type Settings struct {
 	LoginDomain *string `json:"login_domain,omitempty"` // the domain of login names that have none
 	HideClient  *bool   `json:"hide_client,omitempty"`  // submitted mail does not show the user's IP address and computer name
 
+	Postmaster *string `json:"postmaster,omitempty"` // receives the mail for <postmaster> and postmaster@NODE
+
 	SpamSignals   *bool `json:"spam_signals,omitempty"`   // mail is spam if several signals agree
 	SpamAutolearn *bool `json:"spam_autolearn,omitempty"` // the spam filter learns from imports and read mail
 

@@ -47,6 +47,8 @@ func otherValue(s Setting, current json.RawMessage) json.RawMessage {
 	switch {
 	case s.Name == "trash_expiry":
 		return encode(86400)
+	case s.Name == "postmaster":
+		return encode("postmaster@example.org")
 	case s.Name == "login_domain":
 		return encode("example.org")
 	case s.Type.JSON == "integer":

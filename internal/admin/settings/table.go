@@ -173,10 +173,11 @@ func (s Store) accountSettings() []Setting {
 	}}
 }
 
-// mailSettings is the part of the table that directory.MailSettings stores.
+// mailSettings is the part of the table that concerns the exchange of mail with other servers.
 func (s Store) mailSettings() []Setting {
 	const queue = "Outbound queue"
 	m := directory.MailSettings{Directory: s.Directory}
+	postmaster := directory.NodePostmaster{Directory: s.Directory}
 	return []Setting{{
 		Name: "queue_lifetime", Label: "Queue lifetime", Group: queue, Type: retention(), Default: "5d", Feature: feature.MailSettings,
 		Help:  "Retry outbound mail for this long before it bounces, from 1h to 14d. Messages that are already queued keep their expiry.",
@@ -194,6 +195,10 @@ func (s Store) mailSettings() []Setting {
 		Name: "spf_include", Label: "Shared SPF record", Group: public, Type: text("NAME"), Feature: feature.MailSettings,
 		Help:  "Name of an SPF record that lists the nodes and that all domains include, such as _spf.example.org; empty to list the nodes in each domain's record.",
 		store: stored(m.SPFInclude, m.SetSPFInclude),
+	}, {
+		Name: "postmaster", Label: "Postmaster of the servers", Group: public, Type: text("ADDRESS"), Feature: feature.NodePostmaster,
+		Help:  "Account or alias that receives the mail for postmaster without a domain and at a node's host name; empty for the postmaster of the first domain. Each domain keeps its own postmaster mail.",
+		store: stored(postmaster.Get, postmaster.Set),
 	}, {
 		Name: "advertise_scram", Label: "Advertise SCRAM in SMTP and ManageSieve", Group: public, Type: onOff(), Default: "off", Feature: feature.MailSettings,
 		Help:  "List SCRAM-SHA-256 among the login mechanisms of SMTP and ManageSieve, which stops some versions of Roundcube and SnappyMail from logging in. A client that requests SCRAM can use it either way, except through Postfix, which rejects mechanisms that the auth socket does not list.",

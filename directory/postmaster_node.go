@@ -1,0 +1,182 @@
+package directory
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/feature"
+)
+
+// nodePostmasterText names the text that holds the NodePostmaster: the three numbers of its Binding and
+// its address, separated by spaces.
+const nodePostmasterText = "node-postmaster"
+
+// NodePostmaster is the cluster setting for who receives the mail for <postmaster> and postmaster@NODE.
+// Unlike Settings.Postmaster, it gets none of the domains' mail. It is a reference, so it follows a
+// rename and never passes to the next owner of an address. Removing its domain clears it.
+type NodePostmaster struct{ Directory *Service }
+
+// Get returns the current address, or "" if none is set or its account or alias is gone.
+func (p NodePostmaster) Get() string {
+	s := p.Directory.state
+	to, exists, _ := s.destination(s.nodePostmaster()) // a failed directory has none
+	if !exists || to.IsZero() {
+		return ""
+	}
+	return to.String()
+}
+
+// Set sets the address of an account or alias, or a domain's postmaster. An empty address removes the setting.
+func (p NodePostmaster) Set(ctx context.Context, address string) error {
+	dir := p.Directory
+	if address == "" {
+		return dir.SetText(ctx, nodePostmasterText, "")
+	}
+	if err := feature.NodePostmaster.Require(dir.Level()); err != nil {
+		return err
+	}
+	to, err := covey.ParseAddress(address)
+	if err != nil {
+		return err
+	}
+	if err := dir.CatchUp(ctx); err != nil {
+		return err
+	}
+	if !Hosting(p).Delivers(to.Domain) {
+		return covey.Errorf(covey.Invalid, "the postmaster must be in an active local domain; to use %s, name an alias that forwards to it", to)
+	}
+	x, err := dir.Members(ctx, to)
+	mayWait := covey.KindOf(err) == covey.NotFound && to.Key().Local == postmaster // until its domain has an account
+	if err != nil && !mayWait {
+		return err
+	}
+	if len(x.Restricted) > 0 {
+		return covey.Errorf(covey.Invalid, "%s cannot be the postmaster, because it accepts mail only from its members or named senders", to)
+	}
+	r, err := dir.state.bindNow(speller{dir.state}.storedTarget(to))
+	if err != nil {
+		return err
+	}
+	return dir.SetText(ctx, nodePostmasterText, r.text())
+}
+
+// Named reports whether this setting or Settings.Postmaster says who gets the mail for <postmaster>.
+func (p NodePostmaster) Named() bool {
+	to, _ := covey.ParseAddress(p.Get())
+	return Hosting(p).Delivers(to.Domain) || !p.Directory.Settings().Postmaster.IsZero()
+}
+
+// FallbackDomain returns the domain whose postmaster gets the mail if the settings reach nobody, or "" if all
+// domains are pending.
+func (p NodePostmaster) FallbackDomain() string { return p.Directory.state.postmasterDomain() }
+
+// HasCustomers reports whether any domain has a plan, or is pending or suspended. It reads all domains.
+func (h Hosting) HasCustomers() bool {
+	s := h.Directory.state
+	for _, name := range s.domainNames() {
+		if d, _ := s.domain(name); d.isCustomer() {
+			return true
+		}
+	}
+	return false
+}
+
+func (d domain) isCustomer() bool { return d.pending() || d.suspended() || d.plan().IsSet() }
+
+// postmasterDomain returns the domain whose postmaster is the NodePostmaster, or else the alphabetically first,
+// but none that is pending. It prefers those that have accounts, and then those of no customer.
+func (s *State) postmasterDomain() string {
+	named := s.nodePostmaster()
+	if d, ok := s.domain(named.to.Domain); ok && !d.pending() && named.to.Local == postmaster {
+		return named.to.Domain
+	}
+	var customer, empty string
+	for _, name := range s.domainNames() {
+		d, ok := s.domain(name)
+		switch {
+		case !ok || d.pending():
+		case d.accounts == 0:
+			empty = cmp.Or(empty, name)
+		case d.isCustomer() || s.isAliasOfCustomer(name):
+			customer = cmp.Or(customer, name)
+		default:
+			return name
+		}
+	}
+	return cmp.Or(customer, empty)
+}
+
+func (s *State) isAliasOfCustomer(name string) bool {
+	_, catchAll, _ := s.lookupAlias(covey.Address{Domain: name}) // the caller's next lookup reports an error
+	primary, _ := s.domain(aliasedDomain(catchAll.targets))
+	return primary.isCustomer()
+}
+
+// nodePostmaster expands the NodePostmaster, and reports whether that reaches anyone.
+func (r *resolver) nodePostmaster() (found bool, err error) {
+	to, exists, err := r.state.destination(r.state.nodePostmaster())
+	if d, local := r.state.domain(to.Domain); !exists || !local || d.pending() {
+		return false, err
+	}
+	before := r.reached
+	err = r.route(to, 0)
+	return r.reached > before, err
+}
+
+// bindNow returns a reference to what an address stands for. It must not be called by a command.
+func (s *State) bindNow(to covey.Address) (reference, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.checkOpen(); err != nil {
+		return reference{}, err
+	}
+	b, err := s.bind(to, inForwarding)
+	return reference{to, b}, err
+}
+
+func (r reference) text() string {
+	return fmt.Sprintf("%d %d %d %s", uint8(r.Kind), uint64(r.Account), r.Created, r.to)
+}
+
+// nodePostmaster returns the zero reference if the setting is missing or malformed.
+func (s *State) nodePostmaster() (r reference) {
+	s.viewMu.Lock()
+	text := s.texts[nodePostmasterText]
+	s.viewMu.Unlock()
+	fields := strings.SplitN(text, " ", 4)
+	if len(fields) < 4 {
+		return reference{}
+	}
+	_, scanErr := fmt.Sscan(text, &r.Kind, (*uint64)(&r.Account), &r.Created)
+	to, err := covey.ParseAddress(fields[3])
+	if err != nil || scanErr != nil {
+		return reference{}
+	}
+	r.to = to
+	return r
+}
+
+func (s *State) rewriteNodePostmaster(f rewrite) error {
+	old := s.nodePostmaster()
+	if old.to.IsZero() {
+		return nil
+	}
+	r, err := f(old)
+	if err != nil || r == old {
+		return err
+	}
+	_, err = SetText{Name: nodePostmasterText, Value: r.text()}.apply(s)
+	return err
+}
+
+// releaseNodePostmaster clears the setting if it is in a domain that is being removed.
+func (s *State) releaseNodePostmaster(domain string) error {
+	if s.nodePostmaster().to.Domain != domain {
+		return nil
+	}
+	_, err := SetText{Name: nodePostmasterText}.apply(s)
+	return err
+}

@@ -3,7 +3,6 @@ package directory
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory/password"
@@ -37,20 +36,7 @@ func (s *Service) Cluster() (covey.ClusterID, uint32) {
 
 // AddDomain adds a local domain. It returns Exists if the domain is already local.
 func (s *Service) AddDomain(ctx context.Context, name string) error {
-	name, err := covey.ParseDomain(name)
-	if err != nil {
-		return err
-	}
-	c := AddDomain{Name: s.state.canonicalDomain(name), Time: s.now()}
-	// The time separates the domain's removed accounts from those of a previous owner, and is stored in seconds.
-	last, err := s.state.listRetained("WHERE domain = ?||'' ORDER BY time DESC LIMIT 1", c.Name)
-	if err != nil {
-		return err
-	}
-	if len(last) > 0 && last[0].Removed.Unix() >= c.Time.Unix() {
-		c.Time = last[0].Removed.Add(time.Second)
-	}
-	return s.submit(ctx, c)
+	return Options{s}.AddDomain(ctx, name, nil)
 }
 
 // RemoveDomain removes a local domain. It returns Denied if the domain has accounts or aliases.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/internal/wire"
 )
@@ -24,14 +25,17 @@ func readAddDomain(r *wire.Reader) AddDomain {
 	return AddDomain{Name: readText(r, covey.MaxDomain), Time: readTime(r)}
 }
 
-func (c AddDomain) apply(s *State) (any, error) {
-	if rejection := (domainStore{s}).checkAdd(c); rejection != nil {
+func (c AddDomain) apply(s *State) (any, error) { return domainStore{s}.add(c, nil) }
+
+// add applies a command that adds a domain. Its return values have the same meaning as in Command.apply.
+func (st domainStore) add(c AddDomain, options option.Set) (any, error) {
+	if rejection := st.checkAdd(c); rejection != nil {
 		return rejection, nil
 	}
-	if err := (loginDomainStore{s}).beforeAdd(); err != nil {
+	if err := (loginDomainStore{st.s}).beforeAdd(); err != nil {
 		return nil, err
 	}
-	return nil, domainStore{s}.insert(c)
+	return nil, st.insertWith(c, options)
 }
 
 // checkAdd returns the reason why the domain cannot be added, if any.
@@ -49,13 +53,22 @@ func (st domainStore) checkAdd(c AddDomain) error {
 	return nil
 }
 
-func (st domainStore) insert(c AddDomain) error {
+func (st domainStore) insert(c AddDomain) error { return st.insertWith(c, nil) }
+
+// insertWith publishes a domain and its options in one step, because readers do not wait for the end of a command.
+func (st domainStore) insertWith(c AddDomain, options option.Set) error {
 	s := st.s
-	d := domain{id: s.meta.nextDomain, created: c.Time}
+	d := domain{id: s.meta.nextDomain, created: c.Time, options: options}
 	s.updateMeta(func(m *meta) { m.nextDomain++ })
 	s.viewMu.Lock()
 	s.insertDomain(c.Name, d)
 	s.viewMu.Unlock()
+	if len(options) > 0 {
+		s.changed |= SettingsChanged
+		if err := s.db.exec("REPLACE INTO text VALUES (?, ?)", optionsPrefix+c.Name, options.Encode()); err != nil {
+			return err
+		}
+	}
 	return s.db.exec("INSERT INTO domain VALUES (?, ?, ?, 0, 0)", d.id, c.Name, c.Time.Unix())
 }
 

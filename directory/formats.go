@@ -34,6 +34,7 @@ const (
 	version20 = 20 // the settings of domains in rows, and the options of routes
 	version21 = 21 // the finalization of an upgrade
 	version22 = 22 // the named options of domains, and application routes
+	version23 = 23 // hosted domains
 
 	newestVersion = byte(len(versionFeatures) - 1)
 )
@@ -61,6 +62,7 @@ var versionFeatures = [...]feature.Feature{
 	version20: feature.DomainSettings,
 	version21: feature.Finalization,
 	version22: feature.Options,
+	version23: feature.Plans,
 }
 
 // Command types. They are stored in the log, so a combination of version and type is never reassigned.
@@ -261,6 +263,7 @@ var decoders = map[commandFormat]decoder{
 	{version20, typeReplaceText}:         decoderOf(readReplaceText),
 	{version21, typeSetLevel}:            decoderOf(readFinalizeUpgrade),
 	{version22, typeSetDomainOptions}:    decoderOf(readSetDomainOptions),
+	{version23, typeAddDomain}:           decoderOf(readAddDomainWithOptions),
 }
 
 // Encode returns the form in which c is replicated and logged.

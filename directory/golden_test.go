@@ -47,6 +47,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-text.golden":      textSamples(),
 		"commands-finalize.golden":  finalizeSamples(),
 		"commands-option.golden":    optionSamples(),
+		"commands-hosting.golden":   hostingSamples(),
 		"commands-route.golden":     routeSamples(),
 		"commands-lmtp.golden":      applicationSamples(),
 		"commands-language.golden":  languageSamples(),

@@ -40,6 +40,9 @@ func (r *adminRace) createObjects() {
 	for _, name := range sixNames(racedDomains) {
 		race(r, ops.DomainAdd, admin.Name{Name: name}, r.domain(name, func(admin.Domain) bool { return true }))
 	}
+	for _, name := range sixNames("hosted%d.example") {
+		race(r, ops.DomainAddWithOptions, withTrashExpiry(name), r.domain(name, func(d admin.Domain) bool { return d.Options != nil }))
+	}
 	for _, name := range append(sixNames(racedUsers), sixNames(racedSenders)...) {
 		race(r, ops.UserAdd, admin.UserRequest{Address: name, Hash: new(cheapPassword)}, r.userExists(name))
 	}

@@ -38,6 +38,7 @@ var operatorOperations = []string{
 	admin.ClusterSwitch, admin.ClusterPair, admin.ClusterFinalize, admin.SwitchStatus,
 	admin.HostMailEnable, admin.HostMailDisable, admin.RouteAdd, admin.RouteList, admin.RouteRemove, admin.RouteTest,
 	admin.CompactStart, admin.CompactStop, admin.CompactStatus,
+	string(ops.DomainAddWithOptions),
 	string(ops.QueuePauses), string(ops.QueueLimits), string(ops.QueueLimit),
 	admin.RoleSet, admin.RoleRemove, admin.RoleList, admin.TokenCreate, admin.TokenList, admin.TokenRevoke,
 	admin.BackupShow, admin.BackupBegin, admin.BackupClusters, admin.BackupSet, admin.BackupStart, admin.BackupKeys, admin.BackupReport, admin.BackupRuns, admin.BackupRestore,

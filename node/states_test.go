@@ -117,6 +117,7 @@ var withoutAccount = slices.Concat(
 	},
 	// These act on a domain.
 	[]string{
+		string(ops.DomainAddWithOptions),
 		admin.DomainAdd, admin.DomainRemove, admin.DomainList, admin.DomainDNS, admin.DomainRequire, admin.DomainLanguage,
 		string(ops.DomainSearch), string(ops.SummarizeDNS),
 		admin.DomainSet, admin.DomainColleagues, admin.DiagnoseDomains, admin.KeyList, admin.KeyImport, admin.KeyRotate, admin.KeyRemove,

@@ -43,11 +43,21 @@ type domainAddCmd struct {
 	AliasOf domainName `help:"Make it an alias for this domain, so that every address in that domain also works in the new one." placeholder:"DOMAIN"`
 
 	Colleagues colleaguesArg `help:"Let the domain's users see each other's addresses and busy times, and file each other's invitations at once (at first: off). The flag alone means on." placeholder:"on|off"`
+
+	kong.Plugins // holds the result of optionFlags
 }
 
 func (c *domainAddCmd) Run(ctx context.Context, io stdio) error {
+	options, err := givenOptions(settings.DomainOptions(), c.Plugins)
+	if err != nil {
+		return err
+	}
 	loginDomain := c.loginDomain(ctx)
-	_, err := call(ctx, c.dataFlags, ops.DomainAdd, admin.Name{Name: string(c.Name)})
+	if len(options) > 0 {
+		_, err = call(ctx, c.dataFlags, ops.DomainAddWithOptions, admin.DomainRequest{Domain: string(c.Name), Options: options})
+	} else {
+		_, err = call(ctx, c.dataFlags, ops.DomainAdd, admin.Name{Name: string(c.Name)})
+	}
 	if err == nil && c.AliasOf != "" {
 		err = c.makeAlias(ctx)
 	}

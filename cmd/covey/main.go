@@ -159,6 +159,7 @@ func run(ctx context.Context, args []string, io stdio) int {
 func newCommands() *commands {
 	var c commands
 	c.Cluster.Set.Plugins = settingFlags()
+	c.Domain.Add.Plugins = optionFlags(settings.DomainOptions())
 	c.Domain.Set.Plugins = optionFlags(settings.DomainOptions())
 	c.User.Set.Plugins = optionFlags(settings.AccountOptions())
 	return &c

@@ -89,13 +89,35 @@ type newDomain struct {
 	Name       string `json:"name"`
 	AliasOf    string `json:"alias_of,omitempty" doc:"Makes every address in this existing domain also work in the new one."`
 	Colleagues bool   `json:"colleagues,omitempty"`
+
+	all settings.Values // every field of the body, including the options
+}
+
+// TransformSchema implements huma.SchemaTransformer.
+func (newDomain) TransformSchema(_ huma.Registry, s *huma.Schema) *huma.Schema {
+	return withOptionChanges(s, settings.DomainOptions())
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (d *newDomain) UnmarshalJSON(b []byte) error {
+	type fields newDomain
+	return cmp.Or(json.Unmarshal(b, (*fields)(d)), json.Unmarshal(b, &d.all))
 }
 
 func (s *Server) createDomain(ctx context.Context, in *struct{ Body newDomain }) (*created[domain], error) {
-	if _, err := call(ctx, s, ops.DomainAdd, admin.Name{Name: in.Body.Name}); err != nil {
+	var err error
+	if texts := optionTexts(settings.DomainOptions(), in.Body.all); len(texts) > 0 {
+		_, err = call(ctx, s, ops.DomainAddWithOptions, admin.DomainRequest{Domain: in.Body.Name, Options: texts})
+	} else {
+		_, err = call(ctx, s, ops.DomainAdd, admin.Name{Name: in.Body.Name})
+	}
+	if err != nil {
 		return nil, err
 	}
-	d := domainOf(admin.Domain{Name: s.cfg.Control.DomainName(in.Body.Name)})
+	d, err := s.findDomain(ctx, in.Body.Name)
+	if err != nil {
+		return nil, err
+	}
 	if in.Body.Colleagues {
 		if _, err := call(ctx, s, ops.DomainColleagues, admin.ColleaguesRequest{Domain: d.Name, Colleagues: true}); err != nil {
 			_, _ = call(ctx, s, ops.DomainRemove, admin.Name{Name: d.Name}) // so that the request can be repeated

@@ -32,9 +32,19 @@ func inheritedOptions(table settings.Table, described admin.Options) map[string]
 func withOptions(object *huma.Schema, table settings.Table) *huma.Schema {
 	withSettings(object, table.Rows)
 	for _, o := range table.Rows {
-		if p := object.Properties[o.APIField()]; o.Inherits && p.Type == huma.TypeInteger {
+		switch p := object.Properties[o.APIField()]; {
+		case p.Type != huma.TypeInteger:
+		case o.Inherits:
 			p.Description += " 0 means off, and -1 means default."
 			p.Minimum = new(-1.0)
+		case o.Default == "unlimited":
+			p.Description += " In the API, -1 means unlimited."
+			p.Minimum = new(-1.0)
+		case o.Default == "none":
+			p.Description += " 0 means none."
+		}
+		if o.OperatorOnly {
+			object.Properties[o.APIField()].Description += " Only operators can change it."
 		}
 	}
 	return object

@@ -14,6 +14,7 @@ import (
 func domainOperations(svc *domains.Service) []row {
 	return []row{
 		newRow(ops.DomainAdd, changesDirectory, byName(noResult(svc.AddDomain)), nil),
+		newRow(ops.DomainAddWithOptions, changesDirectory, noResult(svc.AddWithOptions), nil),
 		newRow(ops.DomainRemove, changesDirectory, byName(noResult(svc.RemoveDomain)), nil),
 		newRow(ops.DomainList, reads, noRequest(svc.Domains), ownDomains),
 		newRow(ops.DomainSearch, reads, svc.Search, searchOwnDomains),

@@ -242,6 +242,9 @@ func settingOperations() []step {
 		operation(ops.AliasSendersRemove, senders),
 		operation(ops.AliasRemove, func(s *site) admin.Name { return admin.Name{Name: s.newAddress("list")} }),
 		operation(ops.DomainAdd, domainName),
+		operation(ops.DomainAddWithOptions, func(s *site) admin.DomainRequest {
+			return admin.DomainRequest{Domain: "pending-" + s.newDomain(), Options: map[string]string{"pending": "on", "max_accounts": "10"}}
+		}),
 		operation(ops.KeyImport, key("first")),
 		operation(ops.KeyRemove, key("second")).after(operation(ops.KeyImport, key("second")).do),
 		operation(ops.KeyRotate, domainName).onEverything(), // the time to generate a key is too random for a limit of 2

@@ -19,6 +19,7 @@ func phrases() []phrase { return slices.Concat(accountPhrases(), mailPhrases(), 
 func accountPhrases() []phrase {
 	return []phrase{
 		{"domain.add", "add the domain {target}"},
+		{"domain.add.options", "add the domain {target}"},
 		{"domain.remove", "remove the domain {target}"},
 		{"domain.require two_factor=true", "require two-factor authentication in {target}"},
 		{"domain.require", "make two-factor authentication optional in {target}"},

@@ -2,6 +2,10 @@ package ops
 
 import "github.com/covey-mail/covey/node/admin"
 
+// DomainAddWithOptions adds a domain and stores its options in the same command. It has a name of its own
+// so that an older node rejects the request, rather than adding an active domain.
+const DomainAddWithOptions Op[admin.DomainRequest, admin.Done] = "domain.add.options"
+
 // The operations whose responses stay small however many domains there are.
 const (
 	DomainSearch Op[DomainQuery, DomainPage]           = "domain.search"

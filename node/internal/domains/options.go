@@ -8,6 +8,15 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
+// AddWithOptions adds a domain that has the options in a request from the start.
+func (s *Service) AddWithOptions(ctx context.Context, r admin.DomainRequest) error {
+	texts, err := settings.DomainOptions().Changes(s.cfg.Directory.Level(), r.Options)
+	if err != nil {
+		return err
+	}
+	return directory.Options{Directory: s.cfg.Directory}.AddDomain(ctx, r.Domain, texts)
+}
+
 // SetOptions changes all the options in a request, or none of them.
 func (s *Service) SetOptions(ctx context.Context, r admin.DomainRequest) error {
 	if !s.cfg.Directory.Local(r.Domain) {

@@ -167,7 +167,7 @@ func commandSubject(cmd directory.Command) string {
 		}
 	case directory.SetAlias, directory.EditAlias, directory.RemoveAlias:
 		return "aliases"
-	case directory.AddDomain, directory.RemoveDomain:
+	case directory.AddDomain, directory.AddDomainWithOptions, directory.RemoveDomain:
 		return "domains"
 	case directory.SetAccount, directory.RenameAccount, directory.RemoveAccount, directory.RetainAccount, directory.PurgeAccount:
 		return "accounts"

@@ -28,8 +28,7 @@ func (p *plan) planDomains(ctx context.Context, list []setupfile.Domain) {
 		}
 		if !p.Directory.Local(name) {
 			p.newDomains[name] = true
-			change := setupfile.Change{Line: line, Action: setupfile.Create, Kind: setupfile.KindDomain, Name: name}
-			addStep(p, change, ops.DomainAdd, admin.Name{Name: name})
+			p.planNewDomain(line, name, d.Options)
 		}
 		if existing+len(p.newDomains) > directory.MaxDomains {
 			p.problems.Add(line, "a cluster can have at most %d domains", directory.MaxDomains)

@@ -7,9 +7,25 @@ import (
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/internal/admin/setupfile"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/node/admin"
 )
+
+// planNewDomain adds a domain together with its options, so that a pending one is never active. The steps
+// of planDomainOptions then change nothing, but list each option. During an upgrade, they set them.
+func (p *plan) planNewDomain(line int, name string, want []setupfile.Option) {
+	change := setupfile.Change{Line: line, Action: setupfile.Create, Kind: setupfile.KindDomain, Name: name}
+	if len(want) == 0 || !feature.Plans.On(p.Directory.Level()) {
+		addStep(p, change, ops.DomainAdd, admin.Name{Name: name})
+		return
+	}
+	texts := make(map[string]string)
+	for _, w := range want {
+		texts[w.Name] = w.Text
+	}
+	addStep(p, change, ops.DomainAddWithOptions, admin.DomainRequest{Domain: name, Options: texts})
+}
 
 func (p *plan) planDomainOptions(name string, want []setupfile.Option) {
 	current := directory.Options{Directory: p.Directory}.Domain(name)

@@ -27,7 +27,7 @@ func guestRowsOf(v *request, event *ical.Component) (rows []guestRow) {
 		row := guestRow{Guest: eventedit.GuestOf(l), Status: strings.ToUpper(l.Param("PARTSTAT"))}
 		class, _, _ := strings.Cut(l.Param("SCHEDULE-STATUS"), ".")
 		row.Undelivered = class == "3" || class == "5" // RFC 6638 section 3.2.9
-		row.Unknown = isList(v.s.cfg.Directory, row.Address)
+		row.Unknown = isList(v.s.cfg.Directory, v.account, row.Address)
 		row.Room = row.Room || isRoom(v, row.Address)
 		if row.Address == "" || !strings.EqualFold(row.Address, organizer.Address) {
 			rows = append(rows, row)
@@ -46,10 +46,15 @@ func isRoom(v *request, guest string) bool {
 	return err == nil && directory.Rooms{Directory: v.s.cfg.Directory}.Has(a.ID)
 }
 
+// isLocalGuest reports whether a user's meeting messages for an address are delivered in this cluster.
+func isLocalGuest(dir *directory.Service, user directory.Account, address covey.Address) bool {
+	return dir.Local(address.Domain) && !directory.Hosting{Directory: dir}.PendingFor(user, address)
+}
+
 // isList reports whether a guest is a local list, whose members answer under their own addresses.
-func isList(dir *directory.Service, guest string) bool {
+func isList(dir *directory.Service, user directory.Account, guest string) bool {
 	address, err := covey.ParseSender(guest)
-	if err != nil {
+	if err != nil || !isLocalGuest(dir, user, address) {
 		return false
 	}
 	alias, err := dir.Alias(address)

@@ -27,7 +27,7 @@ type Invitation struct {
 // can store a copy that says so. reserve is called with the memory that is needed.
 func (u *User) OrganizersVersion(ctx context.Context, in Invitation, reserve func(int64) error) (*ical.Component, error) {
 	address, ok := itip.Address(in.Instance.Component.Line("ORGANIZER"))
-	if !ok || !u.s.cfg.Directory.Local(address.Domain) {
+	if !ok || !u.s.cfg.Meetings.IsLocal(u.account, address) {
 		return nil, ErrExternal
 	}
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)

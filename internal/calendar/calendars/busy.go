@@ -64,6 +64,9 @@ func (u *User) BusyWithout(ctx context.Context, address covey.Address, period ic
 
 // colleagueAt asks neither the leader nor an external source, whose delays would reveal unknown addresses.
 func (u *User) colleagueAt(address covey.Address) (directory.Account, error) {
+	if (directory.Hosting{Directory: u.s.cfg.Directory}).PendingFor(u.account, address) {
+		return directory.Account{}, ErrNotColleague
+	}
 	accounts, err := u.s.cfg.Directory.Known(address)
 	if errors.Is(err, covey.Unavailable) {
 		return directory.Account{}, err

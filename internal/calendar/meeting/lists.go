@@ -175,6 +175,11 @@ func (r *resolution) add(ctx context.Context, address covey.Address) error {
 		return err
 	}
 	members := membersOf(x)
+	for i, m := range members {
+		if (directory.Hosting{Directory: r.dir}).PendingFor(r.organizer, m.address) {
+			members[i].binding = binding{}
+		}
+	}
 	open, err := r.mayInvite(ctx, address, x)
 	if !open { // those who have the meeting still hear of its changes
 		invited := lists{address: previous}.joined()

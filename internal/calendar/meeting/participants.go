@@ -74,14 +74,22 @@ func (p participants) decode(data []byte) error {
 // participantsFor returns the stored bindings, and binds the other addresses of the calendars as they are now.
 // An organizer's address that the author shares with others stands for the author.
 func (s *Service) participantsFor(ctx context.Context, author directory.Account, private []byte, cals ...*ical.Component) (participants, error) {
+	return s.participantsOfCopy(ctx, author, author, private, cals...)
+}
+
+// participantsOfCopy is like participantsFor, for a calendar whose owner need not be the author.
+func (s *Service) participantsOfCopy(ctx context.Context, owner, author directory.Account, private []byte, cals ...*ical.Component) (participants, error) {
 	p := participants{}
 	if err := p.decode(private); err != nil {
+		return nil, err
+	}
+	if err := s.unbindLeavers(ctx, owner, p); err != nil {
 		return nil, err
 	}
 	for _, cal := range cals {
 		addresses := addressesIn(cal)
 		for _, address := range addresses {
-			if _, bound := p[address.Key()]; bound || !s.cfg.Directory.Local(address.Domain) {
+			if _, bound := p[address.Key()]; bound || !s.IsLocal(owner, address) {
 				continue
 			}
 			if len(p) > 2*(itip.MaxAttendees+1) { // of two versions
@@ -131,6 +139,9 @@ func (s *Service) Destination(ctx context.Context, a *Announcement, address cove
 	if !ok {
 		return address, nil
 	}
+	if left, err := s.hasLeft(ctx, a.owner, address, bound); left || err != nil { // a member of a list
+		return address, err
+	}
 	if bound.account == 0 {
 		current, err := s.cfg.Directory.Lookup(ctx, address)
 		if err == nil && current.Created.After(time.Unix(bound.since, 0)) {
@@ -143,7 +154,7 @@ func (s *Service) Destination(ctx context.Context, a *Announcement, address cove
 	if err != nil {
 		return address, err
 	}
-	if len(x.Accounts) == 1 && bindingOf(x.Accounts[0]) == bound {
+	if len(x.Accounts) == 1 && bindingOf(x.Accounts[0]) == bound && !s.isPending(a.owner, address) {
 		return address, nil
 	}
 	renamed, err := s.accountOf(ctx, bound)

@@ -83,7 +83,7 @@ func (s *Service) unscheduled(data []byte) ([]byte, error) {
 		return nil, err
 	}
 	organizer, ok := itip.OrganizerOf(cal)
-	external := ok && !s.cfg.Directory.Local(organizer.Domain)
+	external := ok && !directory.Hosting{Directory: s.cfg.Directory}.Delivers(organizer.Domain)
 	for _, c := range cal.Children {
 		c.Remove("ATTENDEE")
 		c.Lines = slices.DeleteFunc(c.Lines, func(l *ical.Line) bool {

@@ -41,6 +41,9 @@ func (s *Service) deliver(ctx context.Context, open Opener, from directory.Accou
 	if err != nil {
 		return err
 	}
+	if s.isPending(from, recipient.Address) || s.isPending(recipient, from.Address) {
+		return ErrNeedsMail
+	}
 	mail := Mail{Owner: recipient, Data: m.Calendar.Encode(), Received: s.cfg.Now()}
 	_, err = s.Receive(ctx, open(recipient), mail, Sender{From: m.From, Account: from.ID, direct: &from})
 	return err
@@ -74,7 +77,8 @@ func (s *Service) CloseRoom(ctx context.Context, open Opener, room directory.Acc
 			if m.Method != itip.Reply {
 				continue
 			}
-			if err := s.deliver(ctx, open, room, m, people[m.To[0].Key()]); !errors.Is(err, ErrGone) {
+			err := s.deliver(ctx, open, room, m, people[m.To[0].Key()])
+			if !errors.Is(err, ErrGone) && !errors.Is(err, ErrNeedsMail) {
 				failure = cmp.Or(failure, err)
 			}
 		}

@@ -91,7 +91,7 @@ func (a *attempt) sendMessage(ctx context.Context, i int, batches [][]recipient)
 			a.settle(mail, rest, a.deliverDirectly(ctx, a.change.Messages[i], rest))
 		case !a.paced:
 			a.settle(mail, rest, a.outcomes(ctx, mail, rest))
-		case a.cfg.Directory.Local(batch[0].to.Domain):
+		case a.cfg.Meetings.IsLocal(a.user, batch[0].to):
 			a.sendLocal(ctx, mail, rest)
 		default:
 			a.sendExternal(ctx, mail, batch)
@@ -126,6 +126,10 @@ func (a *attempt) applyOrdered(ctx context.Context, m itip.Message, batch []reci
 // authorize checks that both the owner and the actor may still send.
 func (a *attempt) authorize(ctx context.Context) error {
 	dir := a.cfg.Directory
+	// Removing the accounts of a customer who has left must not cancel the meetings that they took along.
+	if (directory.Hosting{Directory: dir}).Pending(a.user.Address.Domain) {
+		return covey.Errorf(covey.Denied, "domain %s is pending", a.user.Address.Domain)
+	}
 	if a.change.Actor == meeting.Administrator {
 		return nil
 	}
@@ -173,7 +177,7 @@ func (a *attempt) batches(to []covey.Address, first int) (batches [][]recipient)
 	for i, address := range to {
 		r := recipient{address, first + i}
 		switch {
-		case a.cfg.Directory.Local(address.Domain):
+		case a.cfg.Meetings.IsLocal(a.user, address):
 			local = append(local, r)
 		case charset.IsASCII(address.Local):
 			external = append(external, r)
@@ -227,7 +231,7 @@ func (a *attempt) outcomes(ctx context.Context, mail submission.CalendarMessage,
 	for i, r := range batch {
 		address := r.to
 		err := a.waiting[address]
-		if err != nil && !a.cfg.Directory.Local(address.Domain) { // see batches
+		if err != nil && !a.cfg.Meetings.IsLocal(a.user, address) { // see batches
 			return slices.Repeat([]error{err}, len(batch))
 		}
 		if err == nil {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/notice"
+	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -183,6 +185,26 @@ func (c *stateCase) makeArchive()      { call(c.t, c.n, ops.RouteAdd, c.journalR
 func (c *stateCase) makeDevice()       { call(c.t, c.n, ops.RouteAdd, c.deviceRoute()) }
 func (c *stateCase) makeHostMail()     { call(c.t, c.n, ops.HostMailEnable, c.name()) }
 func (c *stateCase) chooseNewAddress() { c.address = "new-" + c.address }
+
+func (c *stateCase) suspend()        { c.enterDomainState(option.Suspended) }
+func (c *stateCase) makePending()    { c.enterDomainState(option.Pending) }
+func (c *stateCase) liftSuspension() { switchDomain(c.t, c.n, "example.org", option.Suspended, "") }
+func (c *stateCase) activate()       { switchDomain(c.t, c.n, "example.org", option.Pending, "") }
+
+// enterDomainState lasts until the end of the case, because the next one uses the same domain.
+func (c *stateCase) enterDomainState(name string) {
+	switchDomain(c.t, c.n, "example.org", name, option.On)
+	c.t.Cleanup(func() { switchDomain(c.t, c.n, "example.org", name, "") })
+}
+
+// switchDomain sets an option of a domain. It also works in a cleanup function.
+func switchDomain(t *testing.T, n *Node, domain, name, text string) {
+	t.Helper()
+	err := directory.Options{Directory: n.engine.directory}.ChangeDomain(context.Background(), domain, map[string]string{name: text})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
 func (c *stateCase) invite() { call(c.t, c.n, ops.UserInvite, admin.InviteRequest{Address: c.address}) }
 

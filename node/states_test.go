@@ -19,6 +19,8 @@ var (
 	onceReleased = noted("until the hold is released", (*stateCase).release)
 	onceImported = noted("once the import is finished", (*stateCase).finishImport)
 	onceMoved    = noted("once the account has moved", (*stateCase).moveHere)
+	onceLifted   = noted("until the suspension is lifted", (*stateCase).liftSuspension)
+	onceActive   = noted("until its domain is activated", (*stateCase).activate)
 
 	namesJournal  = noted("is the archive of a journal route", nil)
 	namesDevice   = noted("is the sender of a device route", nil)
@@ -49,6 +51,13 @@ var stateTable = []accountState{
 	}},
 	{"held", (*stateCase).hold, takesEffect, stateExceptions{
 		"device hostmail": onceReleased,
+	}},
+	{"suspended", (*stateCase).suspend, takesEffect, stateExceptions{
+		"password enable invite invite-all role link":  onceLifted,
+		"share delegate forward leave device hostmail": onceLifted,
+	}},
+	{"pending", (*stateCase).makePending, takesEffect, stateExceptions{
+		"forward leave device hostmail": onceActive,
 	}},
 	{"migrating", (*stateCase).startImport, takesEffect, stateExceptions{
 		"password enable invite invite-all role link": onceImported,

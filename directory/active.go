@@ -14,6 +14,8 @@ import (
 // For an account from an external source, Active first queries that source, as Credentials does. It
 // returns NotFound if the account has been removed, and Denied if it is disabled, is blocked or has
 // been deleted at its source. Any other error means that this node cannot tell.
+//
+// If only the suspension of its domain stops the account, Active returns its credentials and ErrSuspended.
 func (s *Service) Active(ctx context.Context, id covey.AccountID) (Credentials, error) {
 	const maxAttempts = 3
 	for range maxAttempts {
@@ -32,22 +34,28 @@ func (s *Service) Active(ctx context.Context, id covey.AccountID) (Credentials, 
 		case c.Blocked():
 			return Credentials{}, covey.Errorf(covey.Denied, "account %s is blocked", c.Address)
 		default:
-			return c, nil
+			return c, Hosting{s}.CheckLogin(c.Address.Domain)
 		}
 	}
 	return Credentials{}, covey.Errorf(covey.Unavailable, "the address of account %d keeps changing", id)
 }
 
-// ActiveSender is like Active, but also returns Denied if the account's Policy forbids sending.
+// ActiveSender is like Active, but also returns Denied if the account's Policy forbids sending, and
+// ErrNotActivated if its domain is pending.
 func (s *Service) ActiveSender(ctx context.Context, id covey.AccountID) (Credentials, error) {
 	c, err := s.Active(ctx, id)
-	if err == nil && !c.maySend() {
+	switch {
+	case err != nil && !errors.Is(err, ErrSuspended):
+	case !c.maySend():
 		return Credentials{}, covey.Errorf(covey.Denied, "account %s may not send mail", c.Address)
+	case Hosting{s}.Pending(c.Address.Domain):
+		return Credentials{}, ErrNotActivated
 	}
 	return c, err
 }
 
-// maySend is the rule of ActiveSender, for callers that have already queried the external source.
+// maySend is the rule of ActiveSender without the state of the domain, for callers that have already
+// queried the external source.
 func (c *Credentials) maySend() bool {
 	return !c.Disabled && !c.Blocked() && c.Policy().Denied&AccessSending == 0
 }

@@ -145,14 +145,15 @@ func (a CalendarAccess) Rights(calendar string) (read, edit bool) {
 }
 
 // Open returns a person's access to an owner's calendars. It returns ErrCalendarNotShared unless there is
-// a share, both accounts are enabled and not blocked, and person is not a mailbox opened by a delegate.
+// a share, neither account is disabled, blocked or suspended, and person is not a mailbox opened by a delegate.
 func (c Calendars) Open(ctx context.Context, person Account, owner covey.AccountID) (CalendarAccess, error) {
 	shares := slices.DeleteFunc(c.SharesOf(owner), func(s CalendarShare) bool { return s.Delegate != person.ID && !s.withAll() })
-	if len(shares) == 0 || !c.s.enabled(person) || person.Delegate != nil {
+	hosting := Hosting{c.s}
+	if len(shares) == 0 || !hosting.usable(person) || person.Delegate != nil {
 		return CalendarAccess{}, ErrCalendarNotShared
 	}
 	a, err := c.s.ByID(ctx, owner)
-	if errors.Is(err, covey.NotFound) || err == nil && !c.s.enabled(a) {
+	if errors.Is(err, covey.NotFound) || err == nil && !hosting.usable(a) {
 		return CalendarAccess{}, ErrCalendarNotShared
 	} else if err != nil {
 		return CalendarAccess{}, err

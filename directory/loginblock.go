@@ -74,6 +74,11 @@ func (s *Service) BlockedAccounts() (list []Account) {
 // enabled reports whether an account is neither disabled nor blocked.
 func (s *Service) enabled(a Account) bool { return !a.Disabled && s.LoginBlock(a.ID) == NotBlocked }
 
+// usable reports whether an account is enabled, and its domain is not suspended.
+func (h Hosting) usable(a Account) bool {
+	return h.Directory.enabled(a) && !h.Suspension(a.Address.Domain).Active
+}
+
 // SetLoginBlock sets or lifts an account's block. Either ends its sessions and starts a new SessionEpoch,
 // so that a login that was in flight when the block began does not become valid when it is lifted.
 // SetLoginBlock returns Conflict if the block has changed since c was read, and Unavailable below

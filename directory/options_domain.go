@@ -53,15 +53,10 @@ func readSetDomainOptions(r *wire.Reader) setDomainOptions {
 
 func (c setDomainOptions) apply(s *State) (any, error) {
 	return loadEach(c.Domains, func(change DumpedDomain) (any, error) {
-		d, ok := s.domains[change.Name]
-		if !ok {
+		if _, ok := s.domains[change.Name]; !ok {
 			return errNoSuchDomain(change.Name), nil
 		}
-		updated := d.options.With(change.Options)
-		if rejection := updated.Check(); rejection != nil {
-			return rejection, nil
-		}
-		return nil, domainStore{s}.putOptions(change.Name, updated)
+		return domainStore{s}.changeOptions(change.Name, change.Options)
 	})
 }
 

@@ -101,15 +101,16 @@ func (s *State) share(owner, delegate covey.AccountID) (shareRow, bool) {
 
 // OpenShared returns the owner's account with Delegate set to an authenticated person and their
 // current rights. It returns ErrNotShared unless the mailbox is shared with that person and both
-// accounts are enabled and not blocked. It reads only the local replica.
+// accounts are enabled, not blocked and not suspended. It reads only the local replica.
 func (s *Service) OpenShared(ctx context.Context, person Account, owner covey.AccountID) (Account, error) {
 	asOf := s.Applied()
+	hosting := Hosting{s}
 	row, ok := s.state.share(owner, person.ID)
-	if !ok || !s.enabled(person) || person.Delegate != nil {
+	if !ok || !hosting.usable(person) || person.Delegate != nil {
 		return Account{}, ErrNotShared
 	}
 	a, err := s.ByID(ctx, owner)
-	if errors.Is(err, covey.NotFound) || err == nil && !s.enabled(a) {
+	if errors.Is(err, covey.NotFound) || err == nil && !hosting.usable(a) {
 		return Account{}, ErrNotShared
 	} else if err != nil {
 		return Account{}, err

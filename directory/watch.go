@@ -9,7 +9,7 @@ const (
 	NodesChanged    Event = 1 << iota // affects Service.Nodes, Node and Pin
 	MapChanged                        // affects Service.ShardMap and Voters
 	SettingsChanged                   // affects Service.Settings and Level
-	SharesChanged                     // affects Service.Shares and StillShared
+	SharesChanged                     // affects Service.Shares, StillShared and OpenShared
 	RoutesChanged                     // affects Service.Routes
 
 	allEvents = NodesChanged | MapChanged | SettingsChanged | SharesChanged | RoutesChanged

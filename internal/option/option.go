@@ -28,6 +28,9 @@ const (
 	TotalQuota       = "total_quota"       // bytes
 	DefaultQuota     = "default_quota"     // bytes
 	HourlyRecipients = "hourly_recipients" // a number above 0
+
+	// SuspensionLifted is the Unix time at which Suspended was last removed. Only the directory sets it.
+	SuspensionLifted = "suspension_lifted"
 )
 
 // On is the text of a switch that is turned on.

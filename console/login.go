@@ -78,6 +78,8 @@ func (v *request) showLoginError(page loginPage, err error) {
 		status, page.Proof = http.StatusOK, needsCode.Proof
 	case errors.Is(err, errNotAdministrator):
 		page.Proof, page.Reason = "", errNotAdministrator.Text
+	case errors.Is(err, directory.ErrSuspended):
+		page.Proof, page.Reason = "", "Your domain is suspended. Contact your provider."
 	case kind == covey.Denied && page.Proof != "":
 		page.Reason = "That code is incorrect or has already been used."
 	case kind == covey.Denied:

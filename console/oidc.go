@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/sso"
 )
@@ -43,7 +44,7 @@ func (v *request) finishOIDC() error {
 		page.Link, err = v.s.cfg.SSO.OfferLink(user)
 	}
 	switch {
-	case errors.Is(err, covey.Denied):
+	case errors.Is(err, covey.Denied) && !errors.Is(err, directory.ErrSuspended):
 		page.Reason = "Your account is disabled or cannot log in with a browser."
 		v.renderLogin(http.StatusForbidden, page)
 	case err != nil:

@@ -97,6 +97,9 @@ var errNotAdministrator = userError{http.StatusForbidden, "This account is not a
 // in the audit log, and sets the cookie. It ends the browser's previous session.
 func (v *request) startSession(a directory.Account) error {
 	caller, mustEnroll, err := v.callerOf(a)
+	if errors.Is(err, directory.ErrSuspended) {
+		return err
+	}
 	if errors.Is(err, covey.Denied) || a.AppPassword != "" {
 		return errNotAdministrator
 	} else if err != nil {

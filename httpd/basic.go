@@ -94,6 +94,10 @@ func decodeCredential(text string) string {
 // failLogin responds to an error from authenticate. Clients discard their password after status 401, so
 // it is used only for credentials that are missing or known to be wrong.
 func failLogin(w http.ResponseWriter, err error) {
+	if errors.Is(err, directory.ErrSuspended) { // after a 401, clients would discard the password
+		http.Error(w, "the account's domain is suspended", http.StatusForbidden)
+		return
+	}
 	switch covey.KindOf(err) {
 	case covey.Denied:
 		w.Header().Set("WWW-Authenticate", basicChallenge)

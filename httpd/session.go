@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -192,6 +193,9 @@ func (s *Server) startSession(ctx context.Context, a directory.Account, c Client
 	}
 	t := newToken(a.ID)
 	rec := sessionRecord{started: s.cfg.Now(), password: s.sessionHash(creds), remote: c.Remote.String(), agent: textclean.Line(agent, maxUserAgent)}
+	if earliest := s.earliestStart(a); rec.started.Before(earliest) { // times are stored in whole seconds
+		rec.started = earliest
+	}
 	mail := s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota)
 	err = mail.PutRecords(ctx, s.sessionChange(t.key(), rec))
 	if errors.Is(err, covey.Limit) { // too many sessions, probably from a script that logs in repeatedly; end them all
@@ -225,10 +229,22 @@ func (s *Server) endPush(ctx context.Context, t token) {
 }
 
 // CheckSession verifies the account's own session with the given Session.Key as a request would, but does not
-// renew it. It returns ErrNoSession if the session has ended. It must run on the leader node.
+// renew it. It returns ErrNoSession if the session has ended, and then also directory.ErrSuspended while the
+// domain is suspended. It accepts a session that only a past suspension has ended, so that its push
+// notifications resume. It must run on the leader node.
 func (s *Server) CheckSession(ctx context.Context, a directory.Account, key string) error {
 	_, err := s.checkHere(ctx, a, key, nil)
+	if errors.Is(err, errEndedBySuspension) {
+		return nil
+	}
 	return err
+}
+
+var errEndedBySuspension = fmt.Errorf("%w: the domain has been suspended since the login", ErrNoSession)
+
+// earliestStart returns the first start time of a session that no suspension has ended.
+func (s *Server) earliestStart(a directory.Account) time.Time {
+	return directory.Hosting{Directory: s.cfg.Directory}.Suspension(a.Address.Domain).Lifted.Add(time.Second)
 }
 
 // load reads the session's record, and returns ErrNoSession if the session is no longer valid. It
@@ -247,6 +263,8 @@ func (s *Session) load(ctx context.Context) (storage.Record, sessionRecord, erro
 	}
 	creds, err := s.server.cfg.Directory.Active(ctx, s.Account.ID)
 	switch {
+	case errors.Is(err, directory.ErrSuspended):
+		return r, rec, fmt.Errorf("%w: %w", ErrNoSession, err)
 	case errors.Is(err, covey.NotFound), errors.Is(err, covey.Denied):
 		return r, rec, ErrNoSession
 	case err != nil:
@@ -261,6 +279,9 @@ func (s *Session) load(ctx context.Context) (storage.Record, sessionRecord, erro
 	}
 	if !valid {
 		return r, rec, ErrNoSession
+	}
+	if rec.delegate == 0 && rec.started.Before(s.server.earliestStart(creds.Account)) {
+		return r, rec, errEndedBySuspension
 	}
 	return r, rec, nil
 }

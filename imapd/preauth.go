@@ -306,6 +306,9 @@ func (f *preauth) finish(cmd *command, mech string, acct directory.Account, err 
 func (f *preauth) failed(tag string, err error) (*imap.Error, error) {
 	kind := covey.KindOf(err)
 	f.s.cfg.Metrics.Logins.WithLabelValues(kind.String()).Inc()
+	if errors.Is(err, directory.ErrSuspended) { // AUTHENTICATIONFAILED would make clients ask for another password
+		return no(imap.ResponseCodeContactAdmin, "The account's domain is suspended"), nil
+	}
 	switch kind {
 	case covey.Denied, covey.NotFound:
 		return no(imap.ResponseCodeAuthenticationFailed, "Authentication failed"), nil

@@ -85,6 +85,9 @@ func (n loginName) target() string {
 // rejection. The owner's password and second factor play no part, but a protocol that is switched off
 // for the owner is off for delegates too.
 func (s *Service) openMailbox(ctx context.Context, c Conn, person directory.Account, mailbox loginName) (directory.Account, string, error) {
+	if err := checkSuspended(s.dir, person); err != nil {
+		return directory.Account{}, "", err
+	}
 	owner, err := s.find(ctx, mailbox)
 	if err != nil {
 		return directory.Account{}, "", err

@@ -20,7 +20,7 @@ func newMetrics() *Metrics {
 	m := &Metrics{
 		attempts: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "covey_logon_tries_total",
-			Help: "Login attempts by protocol and outcome: ok, code (correct password, two-factor code required), denied, limited, unavailable.",
+			Help: "Login attempts by protocol and outcome: ok, code (correct password, two-factor code required), denied, limited, suspended (correct password, domain suspended), unavailable.",
 		}, []string{"protocol", "outcome"}),
 		cached: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "covey_logon_cached_total",

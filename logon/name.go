@@ -77,6 +77,12 @@ func (f userRecord) loginBlocker() string {
 	return ""
 }
 
+// checkSuspended returns directory.ErrSuspended if an account's domain is suspended. Unlike a loginBlocker,
+// that is reported to the user, so call it only once they have authenticated.
+func checkSuspended(dir *directory.Service, a directory.Account) error {
+	return directory.Hosting{Directory: dir}.CheckLogin(a.Address.Domain)
+}
+
 // find looks up a user. It is not an error if the user does not exist.
 func (s *Service) find(ctx context.Context, n loginName) (userRecord, error) {
 	if n.addr.IsZero() {

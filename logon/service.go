@@ -213,7 +213,8 @@ func (s *Service) Metrics() *Metrics { return s.metrics }
 //
 // It returns Denied if the login is rejected for any reason, and Unavailable if this node cannot
 // verify it now. It returns Limit after too many failures, and the caller should then close the
-// connection. After a failure, Password returns only when the delay has passed or ctx is done.
+// connection. After a failure, Password returns only when the delay has passed or ctx is done. If the
+// password is correct but the account's domain is suspended, the error is directory.ErrSuspended.
 //
 // If ctx ends while the password waits for its check, the check is finished in the background. See Close.
 func (s *Service) Password(ctx context.Context, c Conn, user, pass string) (directory.Account, error) {
@@ -245,8 +246,9 @@ func (s *Service) logIn(ctx context.Context, c Conn, n loginName, pass string, v
 // command; it only reads memory.
 //
 // It returns Denied if EndSession was called or if, since the login, the password has changed or
-// the account has been removed or disabled (even temporarily). It returns Unavailable if this node
-// cannot check. For a session proxied from another node, password changes and revocations are
+// the account has been removed or disabled (even temporarily), and while its domain is suspended.
+// It returns Unavailable if this node cannot check.
+// For a session proxied from another node, password changes and revocations are
 // detected only by the node that authenticated it.
 //
 // A session on a shared mailbox also ends if any of this happens to the delegate's account, or if
@@ -272,6 +274,9 @@ func (s *Service) Allowed(ctx context.Context, a directory.Account) error {
 	version := s.dir.Applied() // read before the lookup, which may see a later version
 	if s.enabled.has(a, version) {
 		return nil
+	}
+	if err := checkSuspended(s.dir, a); err != nil {
+		return err
 	}
 	current, err := s.dir.Lookup(ctx, a.Address)
 	switch {
@@ -312,7 +317,7 @@ func (s *Service) runAttempt(ctx context.Context, c Conn, n loginName, pass stri
 	account, reason, err := verify()
 	s.metrics.pending.Add(-1)
 	if err == nil && reason == "" { // only the account's owner may learn its state
-		err = account.CheckMigrating()
+		err = cmp.Or(checkSuspended(s.dir, account), account.CheckMigrating())
 	}
 	var needsCode *NeedsCode
 	switch {
@@ -320,6 +325,12 @@ func (s *Service) runAttempt(ctx context.Context, c Conn, n loginName, pass stri
 		s.limiter.cancel(t)
 		s.metrics.attempts.WithLabelValues(c.Protocol, "code").Inc()
 		return directory.Account{}, needsCode
+	case errors.Is(err, directory.ErrSuspended): // not a failed login, so that clients cause no lockout
+		s.limiter.cancel(t)
+		s.metrics.attempts.WithLabelValues(c.Protocol, "suspended").Inc()
+		s.log.Info("login rejected", "outcome", "suspended", "reason", err.Error(), "user", n.quoted,
+			"remote", c.Remote, "protocol", c.Protocol, "session", c.Session)
+		return directory.Account{}, err
 	case errors.Is(err, errUnconfirmed):
 		failures := s.countGuess(t, pass)
 		s.report(ctx, c, n, "unavailable", "the LDAP server is unavailable")
@@ -445,6 +456,9 @@ func (s *Service) verifyUser(ctx context.Context, c Conn, n loginName, user user
 
 // afterFirstFactor decides a login whose password or identity has been verified.
 func (s *Service) afterFirstFactor(c Conn, user userRecord, a directory.Account) (directory.Account, string, error) {
+	if err := checkSuspended(s.dir, a); err != nil { // before the user spends a code
+		return directory.Account{}, "", err
+	}
 	switch {
 	case user.denies(c.Protocol):
 		return directory.Account{}, user.denial(c.Protocol), nil

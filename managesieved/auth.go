@@ -123,6 +123,9 @@ func decodeResponse(text []byte) ([]byte, error) {
 
 // loginFailure counts a failed login and returns its response.
 func (s *session) loginFailure(err error) error {
+	if errors.Is(err, directory.ErrSuspended) {
+		return no("", "The account's domain is suspended")
+	}
 	switch covey.KindOf(err) {
 	case covey.Denied, covey.Invalid:
 		s.failures++

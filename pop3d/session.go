@@ -388,6 +388,9 @@ func replyFor(err error) *errReply {
 	if r, ok := errors.AsType[*errReply](err); ok {
 		return r
 	}
+	if errors.Is(err, directory.ErrSuspended) { // AUTH would make clients ask for another password (RFC 3206)
+		return &errReply{code: "SYS/PERM", text: "the account's domain is suspended"}
+	}
 	switch covey.KindOf(err) {
 	case covey.Denied:
 		return &errReply{code: "AUTH", text: "authentication failed"}

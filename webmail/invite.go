@@ -2,6 +2,7 @@ package webmail
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -51,6 +52,8 @@ func (s *Server) serveInvite(w http.ResponseWriter, r *http.Request) {
 	status := http.StatusOK
 	switch kind := covey.KindOf(err); {
 	case err == nil:
+	case errors.Is(err, directory.ErrSuspended):
+		status, page.Reason = http.StatusForbidden, lang.T(suspendedText)
 	case kind == covey.Denied:
 		status, page = http.StatusNotFound, invitePage{}
 	case kind == covey.Invalid:

@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/httpd"
+	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/sso"
@@ -51,6 +52,8 @@ func (s *Server) logIn(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, page.Next, http.StatusSeeOther)
 }
 
+const suspendedText = i18n.Text("Your account's domain is suspended. Contact your administrator.")
+
 // showLoginError shows the login form again with an error, or asks for the two-factor code.
 func (s *Server) showLoginError(w http.ResponseWriter, r *http.Request, page loginPage, err error) {
 	lang := browserLanguage(r)
@@ -59,6 +62,8 @@ func (s *Server) showLoginError(w http.ResponseWriter, r *http.Request, page log
 	switch kind := covey.KindOf(err); {
 	case errors.As(err, &needsCode):
 		status, page.Proof = http.StatusOK, needsCode.Proof
+	case errors.Is(err, directory.ErrSuspended):
+		page.Proof, page.Reason = "", lang.T(suspendedText)
 	case kind == covey.Denied && page.Proof != "":
 		page.Reason = lang.T("That code is incorrect or has already been used.")
 	case kind == covey.Denied:

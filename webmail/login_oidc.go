@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/sso"
@@ -44,7 +45,7 @@ func (s *Server) finishOIDC(w http.ResponseWriter, r *http.Request) {
 		page.Link, err = s.cfg.SSO.OfferLink(user)
 	}
 	switch {
-	case errors.Is(err, covey.Denied):
+	case errors.Is(err, covey.Denied) && !errors.Is(err, directory.ErrSuspended):
 		page.Reason = browserLanguage(r).T("Your account is disabled or cannot use webmail. Contact your administrator.")
 		s.renderLogin(w, r, http.StatusForbidden, page)
 	case err != nil:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/service/push"
@@ -127,7 +128,10 @@ func (s *Server) pushIcon() string {
 // composePush implements push.Composer. It makes the checks of serveAccount.
 func (s *Server) composePush(ctx context.Context, news push.News) (*push.Notification, error) {
 	a := news.Account
-	if err := s.http.CheckSession(ctx, a, news.Device.Session); err != nil {
+	switch err := s.http.CheckSession(ctx, a, news.Device.Session); {
+	case errors.Is(err, directory.ErrSuspended): // as an error, it would cancel the subscription
+		return nil, nil
+	case err != nil:
 		return nil, err
 	}
 	mustEnroll, err := s.cfg.Logon.MustEnroll(ctx, a)

@@ -25,6 +25,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/httpd"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/logon"
@@ -162,6 +163,10 @@ func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, client htt
 	caller, err := s.cfg.Control.TokenCaller(ctx, logon.Conn{Remote: client.Remote, Protocol: "api", Secure: true, TLS: client.TLS}, token)
 	if err == nil {
 		return caller, true
+	}
+	if errors.Is(err, directory.ErrSuspended) {
+		Reject(w, r, http.StatusForbidden, "The token's domain is suspended.")
+		return control.Caller{}, false
 	}
 	switch covey.KindOf(err) {
 	case covey.Denied:

@@ -50,11 +50,11 @@ func (s *Server) issuerStamp(ctx context.Context, c Caller) (string, error) {
 func (s *Server) issuerCaller(ctx context.Context, by directory.Issuer, operation string) (Caller, error) {
 	c := Caller{Name: by.Name, Role: admin.Operator, Via: Via(by.Via), Account: by.Account}
 	if c.Via == ViaAPI {
-		t, _ := s.cfg.Directory.Token(by.Name) // refresh rejects a missing one
+		t, _ := s.cfg.Directory.Token(by.Name) // currentRole rejects a missing one
 		c.Role = naming.Role(t.Role)
 		c.tokenHash = by.Stamp
 	}
-	c, err := s.refresh(ctx, c)
+	c, err := s.currentRole(ctx, c)
 	if err != nil {
 		return c, err
 	}
@@ -93,6 +93,9 @@ func (s *Server) OpenInvitation(ctx context.Context, c logon.Conn, secret string
 		s.log.Info("invitation rejected because its issuer may no longer set the password",
 			"account", a.Address.String(), "issuer", i.Issuer.Name, "via", i.Issuer.Via)
 		err = directory.ErrNoInvitation
+	}
+	if err == nil {
+		err = directory.Hosting{Directory: s.cfg.Directory}.CheckLogin(a.Address.Domain)
 	}
 	if err != nil {
 		return directory.Account{}, nil, err

@@ -22,9 +22,18 @@ func parseGrant(role admin.Role, domains []string) (directory.Grant, error) {
 }
 
 // AccountCaller returns the Caller for an account that has logged in to the console. Call it for each
-// request. It returns Denied if the account has no role or is not directory.Service.Active.
+// request. It returns Denied if the account has no role or is not directory.Service.Active, and
+// directory.ErrSuspended if its own domain is suspended, or all those that it administers.
 func (s *Server) AccountCaller(ctx context.Context, id covey.AccountID, remote netip.Addr) (Caller, error) {
+	return s.refresh(ctx, Caller{Via: ViaConsole, Account: id, Remote: remote})
+}
+
+// accountRole is like AccountCaller, but ignores suspensions.
+func (s *Server) accountRole(ctx context.Context, id covey.AccountID, remote netip.Addr) (Caller, error) {
 	a, err := s.cfg.Directory.Active(ctx, id)
+	if errors.Is(err, directory.ErrSuspended) {
+		err = nil
+	}
 	if err != nil && !errors.Is(err, covey.NotFound) && !errors.Is(err, covey.Denied) {
 		return Caller{}, err
 	}
@@ -43,29 +52,57 @@ func (s *Server) AccountCaller(ctx context.Context, id covey.AccountID, remote n
 }
 
 // TokenCaller authenticates an API token. It has the rate limits and errors of
-// logon.Service.Password: Denied for a wrong, expired or revoked token, and Limit after too many.
+// logon.Service.Password: Denied for a wrong, expired or revoked token, and Limit after too many. It
+// returns directory.ErrSuspended for a domain admin's token if all of its domains are suspended.
 func (s *Server) TokenCaller(ctx context.Context, c logon.Conn, token string) (Caller, error) {
 	t, err := s.cfg.Logon.Token(ctx, c, token)
 	if err != nil {
 		return Caller{}, err
 	}
-	return Caller{
+	return s.withoutSuspended(Caller{
 		Name:      t.Name,
 		Role:      naming.Role(t.Role),
 		Domains:   t.Domains,
 		Via:       ViaAPI,
 		Remote:    c.Remote,
 		tokenHash: string(t.Hash),
-	}, nil
+	})
+}
+
+// withoutSuspended removes the suspended domains from those that c administers. It returns
+// directory.ErrSuspended if none remains, or if c's own account is suspended, whatever its role.
+func (s *Server) withoutSuspended(c Caller) (Caller, error) {
+	hosting := directory.Hosting{Directory: s.cfg.Directory}
+	suspended := func(domain string) bool { return hosting.Suspension(domain).Active }
+	if c.Via == ViaConsole && suspended(naming.DomainOf(c.Name)) {
+		return Caller{}, directory.ErrSuspended
+	}
+	if c.Role != admin.DomainAdmin || !slices.ContainsFunc(c.Domains, suspended) {
+		return c, nil
+	}
+	c.Domains = slices.DeleteFunc(slices.Clone(c.Domains), suspended)
+	if len(c.Domains) == 0 {
+		return Caller{}, directory.ErrSuspended
+	}
+	return c, nil
 }
 
 // refresh returns c with its current role, which may have changed since c was authenticated.
 func (s *Server) refresh(ctx context.Context, c Caller) (Caller, error) {
+	c, err := s.currentRole(ctx, c)
+	if err != nil {
+		return c, err
+	}
+	return s.withoutSuspended(c)
+}
+
+// currentRole is like refresh, but ignores suspensions, which must not cancel what an admin has started.
+func (s *Server) currentRole(ctx context.Context, c Caller) (Caller, error) {
 	switch c.Via {
 	case ViaCLI:
 		return c, nil
 	case ViaConsole:
-		return s.AccountCaller(ctx, c.Account, c.Remote)
+		return s.accountRole(ctx, c.Account, c.Remote)
 	case ViaAPI:
 		if t, ok := s.cfg.Directory.Token(c.Name); ok && string(t.Hash) == c.tokenHash && !t.Expired(time.Now()) {
 			c.Domains = t.Domains

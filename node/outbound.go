@@ -68,7 +68,7 @@ func (n *Node) newOutbound() error {
 		Senders: n.senders, Nodes: e.directory.Ever, Leaving: n.nodeIs(directory.Draining), Removed: n.nodeIs(directory.Removed), Dead: n.deadSince,
 		Mail: n.outgoingMail, Report: n.delivery.Report, Forwarder: n.delivery, Hold: n.outboundHold, Withdraw: n.newScheduleCheck().WithdrawUnauthorized,
 		Stop:     scheduled.Guard{Directory: e.directory, Shards: e.shards, Mailboxes: e.mailboxes, Logger: n.cfg.Logger.With("component", "outbound")}.Stop,
-		SendHold: e.directory.SendHold, Results: n.sendLimits.NoteResults,
+		SendHold: e.directory.SendHold, Results: n.sendLimits.NoteResults, Suspension: directory.Hosting{Directory: e.directory}.Suspension,
 		Signer: n.keys.Signer, AwaitKey: n.awaitKey, DomainCreated: e.directory.DomainCreated, Local: e.directory.Local, Deliver: n.delivery.DeliverHere,
 		Archiver: delivery.Archiver{Service: n.delivery}, DelayWarning: directory.MailSettings{Directory: e.directory}.DelayWarning,
 		Routes: &outbound.RouteConfig{

@@ -58,10 +58,10 @@ func (c *Config) accountHold(m *storage.OutgoingMessage, r *storage.OutgoingReci
 	return last
 }
 
-// splitHeld separates the recipients whose author is on hold from the others.
+// splitHeld separates the recipients whose author is on hold or suspended from the others.
 func (c *Config) splitHeld(m *storage.OutgoingMessage) (held, rest []storage.OutgoingRecipient) {
 	for i := range m.Recipients {
-		if r := &m.Recipients[i]; c.accountHold(m, r).Active() {
+		if r := &m.Recipients[i]; c.accountHold(m, r).Active() || c.suspension(m, r).Active {
 			held = append(held, *r)
 		} else {
 			rest = append(rest, *r)
@@ -87,10 +87,15 @@ func (d *dispatcher) holdAccounts(t *leaderTerm, due []storage.OutgoingMessage) 
 }
 
 func (d *dispatcher) holdMessage(t *leaderTerm, m *storage.OutgoingMessage) error {
+	if err := d.holdSuspended(t, m); err != nil || len(m.Recipients) == 0 {
+		return err
+	}
 	cmd := storage.ChangeOutgoing{Selection: selection(m), Change: storage.Hold, Time: d.cfg.Now(), Reason: fixedtext.AccountHeld}
 	_, err := d.propose(t, cmd)
 	released := *m
-	_, released.Recipients = d.cfg.splitHeld(m)
+	released.Recipients = slices.DeleteFunc(slices.Clone(m.Recipients), func(r storage.OutgoingRecipient) bool {
+		return d.cfg.accountHold(m, &r).Active()
+	})
 	switch {
 	case err != nil:
 	case len(released.Recipients) == 0:
@@ -125,13 +130,17 @@ func (c *Config) countResult(m *storage.OutgoingMessage, r *storage.OutgoingReci
 	}
 }
 
-// holdOf combines the cluster-wide hold with that of a recipient's author. If neither is active,
-// released is when the last one ended.
+// holdOf combines the cluster-wide hold with that of a recipient's author and with a suspension. If none is
+// active, released is when the last one ended.
 func (c *Config) holdOf(m *storage.OutgoingMessage, r *storage.OutgoingRecipient) (held bool, released time.Time) {
 	held, released = c.Hold()
 	h := c.accountHold(m, r)
 	if h.Released.After(released) {
 		released = h.Released
 	}
-	return held || h.Active(), released
+	s := c.suspension(m, r)
+	if s.Lifted.After(released) {
+		released = s.Lifted
+	}
+	return held || h.Active() || s.Active, released
 }

@@ -54,6 +54,7 @@ type leaderTerm struct {
 
 	sending, reporting passState                 // guarded by dispatcher.mu
 	overdue            []storage.OutgoingMessage // for the next sending pass; guarded by dispatcher.mu
+	resumed            []storage.Selection       // as overdue
 
 	// Used only by sending passes, which never overlap.
 	caughtUp      bool                       // everything committed in earlier terms has been applied locally
@@ -186,7 +187,7 @@ func (d *dispatcher) poll() {
 		}
 		d.mu.Lock()
 		if d.led[id] == t {
-			t.overdue = t.scan.overdue
+			t.overdue, t.resumed = t.scan.overdue, t.scan.resumed
 			d.startPassLocked(t, &t.sending, d.pass)
 			d.startPassLocked(t, &t.reporting, d.service.sendReports)
 		}

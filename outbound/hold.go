@@ -16,7 +16,7 @@ func (c *Config) holds(domain string) bool {
 }
 
 // expiry returns when a recipient expires, or the zero time if it does not. The lifetime of a message
-// starts again when a hold on the cluster or its author ends, so that the time on hold never causes a bounce.
+// starts again when a hold or a suspension ends, so that the time on hold never causes a bounce.
 func (c *Config) expiry(m *storage.OutgoingMessage, r *storage.OutgoingRecipient) time.Time {
 	held, since := c.holdOf(m, r)
 	if held || m.Expires.IsZero() {

@@ -64,6 +64,9 @@ type Config struct {
 	SendHold func(covey.AccountID) directory.SendHold
 	Results  func(id covey.AccountID, delivered, bounced int)
 
+	// Suspension finds the mail that must wait because a domain is suspended. If it is nil, there is none.
+	Suspension SuspensionLookup
+
 	// Ask sends a request to another node's Serve method and returns the response.
 	Ask func(ctx context.Context, node covey.NodeID, request []byte) ([]byte, error)
 

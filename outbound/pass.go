@@ -67,6 +67,9 @@ func (d *dispatcher) pass(t *leaderTerm) error {
 	if err := d.settle(t, shard); err != nil {
 		return err
 	}
+	if err := d.releaseResumed(t); err != nil {
+		return err
+	}
 	arrived, err := t.updateTimetable(shard, d.cfg.Now())
 	if err != nil {
 		return err

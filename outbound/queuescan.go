@@ -23,11 +23,12 @@ type queueScan struct {
 	current, previous queueCounts
 	failing, failed   routeFailures             // of the current and the previous scan
 	overdue           []storage.OutgoingMessage // in the last batch; see overdueMail
+	resumed           []storage.Selection       // in the last batch; see resumedMail
 }
 
 // advance reads the next batch and returns the best counts known.
 func (s *queueScan) advance(cfg *Config, shard storage.OutgoingReader, limit int) queueCounts {
-	s.overdue = nil
+	s.overdue, s.resumed = nil, nil
 	if s.skip > 0 {
 		s.skip--
 		return s.counts()
@@ -49,6 +50,7 @@ func (s *queueScan) advance(cfg *Config, shard storage.OutgoingReader, limit int
 		*s = queueScan{previous: s.current, failed: s.failing}
 	}
 	s.overdue = overdueMail(list, cfg.Now())
+	s.resumed = cfg.resumedMail(list)
 	return s.counts()
 }
 

@@ -44,7 +44,7 @@ func isDeferredByServer(to storage.OutgoingRecipient) bool {
 		return false
 	}
 	ownReplies := []string{
-		keptPrefix, overLimitReply, onHold.text, routeChanged.text, fixedtext.AccountReleased,
+		keptPrefix, overLimitReply, onHold.text, routeChanged.text, fixedtext.AccountReleased, fixedtext.DomainResumed,
 		senderStoppedReply, unreadableReply, mailboxFullReply, directory.ErrMigrating.Error(),
 	}
 	return to.Reply != "" && !slices.ContainsFunc(ownReplies, func(own string) bool { return strings.Contains(to.Reply, own) })

@@ -189,6 +189,9 @@ const (
 // From directory.LevelProtection on, Hold and Release store the Reason in OutgoingRecipient.Reply if it
 // is fixedtext.AccountHeld or fixedtext.AccountReleased. Such a Hold skips the recipients that are being
 // tried, because the result of the attempt would replace the mark.
+//
+// With feature.Suspension, a Hold for fixedtext.DomainSuspended marks recipients in the same way, and a Release
+// for fixedtext.DomainResumed releases only those. Any other Hold replaces that mark, and so outlasts the suspension.
 type ChangeOutgoing struct {
 	Selection // an empty recipient list selects all recipients, but no journal entry
 	Change    OutgoingChange

@@ -220,6 +220,9 @@ func (c *ChangeOutgoing) changeRecipient(msg *OutgoingMessage, rcpt *OutgoingRec
 		if rcpt.dormant() {
 			return false
 		}
+		if rcpt.Suspended() || c.Reason == fixedtext.DomainSuspended || c.Reason == fixedtext.DomainResumed {
+			return c.changeSuspension(rcpt)
+		}
 		held := c.Change == Hold
 		if rcpt.Held == held || !rcpt.State.pending() || c.Reason == fixedtext.AccountHeld && rcpt.State == Trying {
 			return false

@@ -120,7 +120,7 @@ func pendingPart(m *backup.Outgoing) (out *storage.Outgoing, byAuthor, held []ui
 		if r.State == storage.Waiting || r.State == storage.Trying || r.State == storage.Failed {
 			if r.Held && r.Reply == fixedtext.AccountHeld {
 				byAuthor = append(byAuthor, uint32(len(out.Recipients)))
-			} else if r.Held && !r.IsJournal() {
+			} else if r.Held && !r.IsJournal() && !r.Suspended() { // the queue holds that again
 				held = append(held, uint32(len(out.Recipients)))
 			}
 			out.Recipients = append(out.Recipients, r.Addressee)

@@ -22,6 +22,12 @@ const (
 	AccountReleased = "released from the hold on the sender's account"
 )
 
+// Replies in the outbound queue for a recipient that the suspension of a domain has stopped.
+const (
+	DomainSuspended = "the sending domain is suspended: held until that is lifted"
+	DomainResumed   = "released from the suspension of the sending domain"
+)
+
 // Parts of the text of errors about a shard. An error from another node has only a kind and a text.
 const (
 	NoLeader = "no leader"

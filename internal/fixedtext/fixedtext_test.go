@@ -12,6 +12,8 @@ func TestTextsAreAsReleased(t *testing.T) {
 		{NoLeader, "no leader"}, {NoQuorum, "no quorum"},
 		{AccountHeld, "the sender's account is on hold"}, {AccountReleased, "released from the hold on the sender's account"},
 		{WrongProof, "wrong SCRAM proof"}, {LocalSender, "auth=none (sent without log"},
+		{DomainSuspended, "the sending domain is suspended: held until that is lifted"},
+		{DomainResumed, "released from the suspension of the sending domain"},
 		{PTRHint, "set it with the provider of the IP address, usually in their control panel"},
 	} {
 		if tt[0] != tt[1] {

@@ -532,7 +532,15 @@ func testChangeOutgoing(t *testing.T, open Opener) {
 	d.equal("an account's hold skips an open attempt", d.must(byAccount).Outgoing, []storage.Selection{selection(number, 3)})
 	marked, _ := d.state.Outgoing(number)
 	d.equal("its mark", marked.Recipients[3].Reply, fixedtext.AccountHeld)
-	change(storage.Release, 3)
+	mark := func(op storage.OutgoingChange, reason string, recipients ...uint32) []storage.Selection {
+		return d.must(storage.ChangeOutgoing{Selection: selection(number, recipients...), Change: op, Time: d.now, Reason: reason}).Outgoing
+	}
+	d.equal("a suspension skips open attempts and other holds", mark(storage.Hold, fixedtext.DomainSuspended, 0, 2, 3), []storage.Selection{selection(number, 2)})
+	d.equal("its end releases only its own", mark(storage.Release, fixedtext.DomainResumed), []storage.Selection{selection(number, 2)})
+	mark(storage.Hold, fixedtext.DomainSuspended, 2)
+	d.equal("held during a suspension", change(storage.Hold, 2), []storage.Selection{selection(number, 2)})
+	d.equal("that hold outlasts it", mark(storage.Release, fixedtext.DomainResumed), none)
+	change(storage.Release, 2, 3)
 	d.equal("held while an attempt is open", change(storage.Hold, 0), []storage.Selection{selection(number, 0)})
 	d.end(selection(number, 0), storage.NotBegun)
 	d.equal("still held after the attempt", d.must(storage.Attempt{Node: 1, Time: d.now, Messages: everyone}).Outgoing, []storage.Selection{selection(number, 2, 3)})

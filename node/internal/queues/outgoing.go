@@ -92,6 +92,7 @@ func (s *Service) localOutgoingPage(ctx context.Context, r admin.OutgoingRequest
 		s.explainSuspended(&page.Messages[i], &found[i])
 		s.explainHold(&page.Messages[i], &found[i])
 		s.explainAuthorHold(&page.Messages[i], &found[i])
+		s.explainDomainState(&page.Messages[i], &found[i])
 		s.nameHolders(ctx, &r, &page.Messages[i], &found[i], former)
 	}
 	return page, nil

@@ -125,7 +125,7 @@ func (s *shardMerge) pendingPart(ctx context.Context, o *storage.OutgoingMessage
 		if r.State != storage.Waiting && r.State != storage.Trying && r.State != storage.Failed {
 			continue
 		}
-		if r.Held && !r.IsJournal() && restorehold.KindOf(o.Hash) != restorehold.ForReview {
+		if r.Held && !r.IsJournal() && !r.Suspended() && restorehold.KindOf(o.Hash) != restorehold.ForReview {
 			hold = restorehold.ByOperator
 		}
 		for _, id := range []covey.AccountID{r.Forward.Cause.Writer, r.Forward.Cause.Forwarder} {

@@ -4,6 +4,8 @@
 // directory.Service.ActiveSender:
 //
 //	disabled, blocked, withdrawn, or may not send       held in the queue
+//	in a pending domain                                 held in the queue
+//	in a suspended domain                               left to package outbound, which holds it
 //	able to send again                                  released
 //	removed, or handed over to another person           moved back to Drafts
 //	purged                                              deleted
@@ -28,6 +30,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -68,6 +71,8 @@ func (g Guard) Stop(ctx context.Context, shard covey.ShardID, m *storage.Outgoin
 	switch {
 	case err != nil || !isScheduled(&whole):
 		return false, err
+	case errors.Is(why, directory.ErrNotActivated) && g.dueWhenMadePending(ctx, shard, &whole):
+		return false, nil
 	case errors.Is(why, covey.Denied) && g.dueWhenDisabled(shard, &whole):
 		return false, nil
 	case errors.Is(why, covey.Denied):
@@ -97,6 +102,13 @@ func (g Guard) dueWhenDisabled(shard covey.ShardID, m *storage.OutgoingMessage) 
 	}
 	disabled, err := time.Parse(time.RFC3339, string(r.Value))
 	return err == nil && m.NotBefore.Before(disabled) && !g.Holds(shard, m)
+}
+
+// dueWhenMadePending reports whether a message was free to go before its sender's domain went back to pending.
+func (g Guard) dueWhenMadePending(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage) bool {
+	a, err := g.Directory.ByID(ctx, m.Account)
+	since := directory.Options{Directory: g.Directory}.Domain(a.Address.Domain)[option.Pending].Changed
+	return err == nil && !m.NotBefore.After(since) && !g.Holds(shard, m)
 }
 
 // Review applies the rules to all scheduled messages in a shard. It does not hold a message that is
@@ -149,6 +161,9 @@ func (g Guard) sender(ctx context.Context, id covey.AccountID) error {
 	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
 	defer cancel()
 	_, err := g.Directory.ActiveSender(ctx, id)
+	if errors.Is(err, directory.ErrSuspended) {
+		return nil
+	}
 	return err
 }
 
@@ -215,12 +230,13 @@ func (g Guard) held(shard covey.ShardID, m *storage.OutgoingMessage) (numbers []
 // hold holds the recipients that are not held yet. The record comes first, so that a crash cannot
 // leave a hold that looks like an operator's.
 func (g Guard) hold(ctx context.Context, shard covey.ShardID, m *storage.OutgoingMessage, why error) error {
-	if !slices.ContainsFunc(m.Recipients, func(r storage.OutgoingRecipient) bool { return !r.Held }) {
+	needsHold := func(r storage.OutgoingRecipient) bool { return !r.Held || r.Suspended() }
+	if !slices.ContainsFunc(m.Recipients, needsHold) {
 		return nil
 	}
 	numbers, _ := g.held(shard, m) // an unreadable record is replaced
 	for _, r := range m.Recipients {
-		if !r.Held && !slices.Contains(numbers, r.Number) {
+		if needsHold(r) && !slices.Contains(numbers, r.Number) {
 			numbers = append(numbers, r.Number)
 		}
 	}

@@ -3,6 +3,7 @@ package delivery
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -100,6 +101,9 @@ func (d Redirector) owner(ctx context.Context, id covey.AccountID) (directory.Ac
 		return directory.Account{}, errOnHold
 	}
 	c, err := d.Directory.ActiveSender(ctx, id)
+	if errors.Is(err, directory.ErrSuspended) { // the queue holds the message
+		err = nil
+	}
 	if err == nil && c.Forwarding().SetBy == directory.SetBySource {
 		err = covey.Errorf(covey.Denied, "the account's forwarding is set in the SQL database or LDAP directory")
 	}

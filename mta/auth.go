@@ -82,6 +82,7 @@ type exchange struct {
 	responded bool   // the client has sent its first response
 	givenName string // the user name from the client, if it is safe to log
 	user      string // the account's address, after a successful login
+	domain    string // of user
 	cancel    context.CancelFunc
 }
 
@@ -169,7 +170,7 @@ func (a *authConn) begin(q request) error {
 	x.cancel = cancel
 	var err error
 	x.sasl, err = a.srv.cfg.Logon.SASL(ctx, conn, q.mech, func(acct directory.Account) {
-		x.user = acct.Address.String()
+		x.user, x.domain = acct.Address.String(), acct.Address.Domain
 		a.srv.cfg.Register.Begin(conn, acct)() // the session ends immediately, because the MTA does not report logouts
 	})
 	if err != nil {
@@ -192,6 +193,9 @@ func (a *authConn) step(x *exchange, response []byte) error {
 	timer := time.AfterFunc(stepTimeout, x.cancel)
 	challenge, done, err := x.sasl.Next(response)
 	timer.Stop()
+	if err == nil && done { // the MTA may not ask again before it sends
+		err = directory.Hosting{Directory: a.srv.cfg.Directory}.CheckSending(x.domain)
+	}
 	switch {
 	case err != nil:
 		a.drop(x.id)
@@ -235,6 +239,9 @@ func (a *authConn) fail(x *exchange, err error) error {
 	switch covey.KindOf(err) {
 	case covey.Denied:
 		reason = "Incorrect user name or password"
+		if errors.Is(err, directory.ErrSuspended) || errors.Is(err, directory.ErrNotActivated) {
+			reason = covey.BoundOf(err, reason)
+		}
 	case covey.Limit:
 		reason = "Too many failed logins"
 	case covey.NotFound:

@@ -200,7 +200,8 @@ func (s *Server) senders(ctx context.Context, key string) (string, error) {
 		_, err := s.cfg.Directory.ActiveSender(ctx, a.ID)
 		return errors.Is(err, covey.Denied) || errors.Is(err, covey.NotFound)
 	})
-	if err == nil && len(list) == 0 {
+	domainErr := directory.Hosting{Directory: s.cfg.Directory}.CheckSending(from.Domain)
+	if err == nil && (len(list) == 0 || domainErr != nil) {
 		err = covey.Errorf(covey.NotFound, "nobody may send as %s", from)
 	}
 	return joinAddresses(list), err

@@ -11,6 +11,7 @@ import (
 	"github.com/emersion/go-smtp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/internal/service/unattended"
 )
@@ -34,7 +35,8 @@ func (s *session) identifyDevice() *smtp.SMTPError {
 		return s.refuseSender(mailArgs{}, newReply(550, 5, 7, 1, "No device route for "+remote(client)))
 	}
 	c, err := srv.svc.Routes.ActiveSender(s.c.ctx, route.Account)
-	if errors.Is(err, covey.NotFound) || errors.Is(err, covey.Denied) {
+	ofDomain := errors.Is(err, directory.ErrSuspended) || errors.Is(err, directory.ErrNotActivated)
+	if errors.Is(err, covey.NotFound) || errors.Is(err, covey.Denied) && !ofDomain {
 		err = replyDeviceDisabled
 	}
 	if err != nil {

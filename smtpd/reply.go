@@ -1,6 +1,7 @@
 package smtpd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -154,7 +155,7 @@ func replyTo(st stage, k Kind, err error) *smtp.SMTPError {
 	case covey.NotFound:
 		return newReply(550, 5, 1, 1, "No such user here")
 	case covey.Denied:
-		return denied(st, k)
+		return cmp.Or(domainStateReply(st, err), denied(st, k))
 	case covey.Invalid:
 		return invalid(st)
 	case covey.OverQuota:
@@ -197,6 +198,19 @@ func checkReply(err error) *smtp.SMTPError {
 		return replyScannerDown
 	}
 	return nil
+}
+
+// domainStateReply returns the reply if err is due to the state of the sender's domain, and otherwise nil.
+func domainStateReply(st stage, err error) *smtp.SMTPError {
+	switch {
+	case errors.Is(err, directory.ErrNotActivated):
+		return newReply(550, 5, 7, 1, "The sender's domain is not activated yet")
+	case !errors.Is(err, directory.ErrSuspended):
+		return nil
+	case st == atAuth:
+		return newReply(535, 5, 7, 13, "The account's domain is suspended") // RFC 5248 section 2.4
+	}
+	return newReply(550, 5, 7, 13, "The account's domain is suspended")
 }
 
 func denied(st stage, k Kind) *smtp.SMTPError {

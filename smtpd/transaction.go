@@ -96,10 +96,15 @@ func (s *session) refuseSender(m mailArgs, err error) *smtp.SMTPError {
 
 // checkSender returns an error if the user may not start a message with this envelope sender.
 func (s *session) checkSender(m mailArgs, anySender bool) error {
-	if err := s.c.srv.svc.Logon.Allowed(s.c.ctx, *s.user); err != nil || m.from.IsZero() {
+	if err := s.c.srv.svc.Logon.Allowed(s.c.ctx, *s.user); err != nil {
 		return err
 	}
+	if dir := s.c.srv.svc.Routes; dir != nil && (directory.Hosting{Directory: dir}).Pending(s.user.Address.Domain) {
+		return directory.ErrNotActivated
+	}
 	switch {
+	case m.from.IsZero():
+		return nil
 	case !anySender:
 		return s.owns(m.from, m.hold.requested(), replyNotOwned)
 	case s.c.srv.svc.Routes.DomainName(m.from.Domain) != s.user.Address.Domain:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/automail"
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/message"
@@ -87,9 +88,11 @@ func (s *Session) ScheduledBy(ctx context.Context, id string) (address string, m
 	if by == nil {
 		return "", true, err
 	}
-	if _, err := s.cfg.Directory.ActiveSender(ctx, by.ID); errors.Is(err, covey.Denied) || errors.Is(err, covey.NotFound) {
+	switch _, err := s.cfg.Directory.ActiveSender(ctx, by.ID); {
+	case errors.Is(err, directory.ErrSuspended): // the queue holds the message
+	case errors.Is(err, covey.Denied), errors.Is(err, covey.NotFound):
 		return by.Address, false, nil
-	} else if err != nil {
+	case err != nil:
 		return by.Address, false, err
 	}
 	if s.cfg.Directory.SendHold(by.ID).Active() { // the queue cannot hold a message from before feature.WiderHolds

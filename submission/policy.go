@@ -1,6 +1,7 @@
 package submission
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,17 +46,27 @@ func userError(kind covey.Kind, format string, args ...any) error {
 	return covey.Errorf(kind, "%w", covey.Boundf(format, args...))
 }
 
-// CheckSender returns a *SenderError if the user may not send from the given address. Any other
-// error means that the directory lookup failed. For a shared mailbox, the rights of the delegate count.
+// CheckSender returns a *SenderError if the user may not send from the given address, and the errors
+// of directory.Hosting.CheckSending for the domains of the user and the address. Any other error means
+// that the directory lookup failed. For a shared mailbox, the rights of the delegate count.
 func CheckSender(ctx context.Context, dir Directory, user *directory.Account, from covey.Address) error {
 	actor, check := user.Actor(), dir.Owns
 	if d, ok := dir.(sharingDirectory); ok {
 		check = d.MaySendAs
 	}
-	if allowed, err := check(ctx, actor.ID, from); err != nil || allowed {
+	allowed, err := check(ctx, actor.ID, from)
+	if err != nil {
 		return err
 	}
-	return &SenderError{From: from, Disabled: from.Key() == actor.Address.Key()}
+	if !allowed {
+		return &SenderError{From: from, Disabled: from.Key() == actor.Address.Key()}
+	}
+	service, ok := dir.(*directory.Service)
+	if !ok {
+		return nil
+	}
+	hosting := directory.Hosting{Directory: service}
+	return cmp.Or(hosting.CheckSending(actor.Address.Domain), hosting.CheckSending(user.Address.Domain), hosting.CheckSending(from.Domain))
 }
 
 // A Resolver looks up recipients. It is implemented by *delivery.Service, which documents the methods.

@@ -59,9 +59,14 @@ type attempt struct {
 }
 
 func (a *attempt) run(ctx context.Context) error {
-	if err := a.authorize(ctx); retryable(err) {
+	switch err := a.authorize(ctx); {
+	case errors.Is(err, directory.ErrSuspended):
+		return errSuspended
+	case retryable(err):
 		return err
-	} else if err != nil {
+	case errors.Is(err, directory.ErrNotActivated):
+		a.denied = err
+	case err != nil:
 		a.denied = fmt.Errorf("%w: %v", &submission.SenderError{Disabled: true}, err)
 	}
 	first := 0
@@ -131,7 +136,7 @@ func (a *attempt) authorize(ctx context.Context) error {
 		return covey.Errorf(covey.Denied, "domain %s is pending", a.user.Address.Domain)
 	}
 	if a.change.Actor == meeting.Administrator {
-		return nil
+		return directory.Hosting{Directory: dir}.CheckSending(a.user.Address.Domain)
 	}
 	if a.change.Actor != a.user.ID {
 		actor, err := dir.ActiveSender(ctx, a.change.Actor)
@@ -206,7 +211,7 @@ func (a *attempt) sendLocal(ctx context.Context, mail submission.CalendarMessage
 // settle records the outcomes of a mail, and returns the number of recipients who got it.
 func (a *attempt) settle(mail submission.CalendarMessage, batch []recipient, outcomes []error) (sent int) {
 	for i, err := range outcomes {
-		mayWait := retryable(err) || a.paced && atLimit(err)
+		mayWait := retryable(err) || a.paced && atLimit(err) || errors.Is(err, directory.ErrSuspended)
 		switch {
 		case err == nil:
 			a.sent.Inc()

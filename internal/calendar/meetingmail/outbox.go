@@ -20,6 +20,9 @@ import (
 // announceTimeout limits one attempt to announce one change.
 const announceTimeout = 2 * time.Minute
 
+// errSuspended leaves an outbox as it is. A suspension can last for weeks, and is not a failure.
+var errSuspended = fmt.Errorf("%w: %v", walk.ErrRateLimited, directory.ErrSuspended)
+
 // An outbox sends the pending changes of one account.
 type outbox struct {
 	*Sender
@@ -69,7 +72,7 @@ func (o *outbox) send(ctx context.Context) error {
 func worstCause(waiting map[covey.Address]error) (worst error) {
 	for _, cause := range waiting {
 		switch {
-		case atLimit(cause):
+		case atLimit(cause), errors.Is(cause, directory.ErrSuspended):
 			worst = cmp.Or(worst, walk.ErrRateLimited)
 		case errors.Is(cause, directory.ErrMigrating):
 			worst = fmt.Errorf("%w: %w", walk.ErrPostponed, cause)
@@ -104,13 +107,18 @@ func (o *outbox) announce(ctx context.Context, pending collection.Announcement, 
 	case user.Shard != o.Shard:
 		return covey.Errorf(covey.Unavailable, "the account belongs to shard %d", user.Shard)
 	}
+	hosting := directory.Hosting{Directory: o.cfg.Directory}
+	suspension := hosting.Suspension(user.Address.Domain)
+	if suspension.Active {
+		return errSuspended
+	}
 	ctx, held, err := o.cfg.Meetings.ReserveSending(ctx, pending)
 	if err != nil {
 		return err
 	}
 	defer held.Release()
 	change, err := o.cfg.Meetings.Announcement(ctx, o.store, user, pending)
-	expired := o.cfg.Now().Sub(cmp.Or(pending.New, pending.Old).Modified()) > maxWait
+	expired := o.cfg.Now().Sub(cmp.Or(pending.New, pending.Old).Modified()) > maxWait && o.cfg.Now().Sub(suspension.Lifted) > maxWait
 	if err != nil && (expired || !retryable(err)) {
 		return o.discard(ctx, pending, err)
 	} else if err != nil {

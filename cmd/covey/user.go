@@ -255,6 +255,9 @@ func (c *userShowCmd) Run(ctx context.Context, io stdio) error {
 	} else if u.Migrating {
 		fmt.Fprintln(io.out, c.advice("migrating: mail and logins are deferred until the import is finished, or until you run `covey user set "+u.Address+" --no-migrating`"))
 	}
+	if u.DomainSuspended {
+		fmt.Fprintln(io.out, "suspended: its domain is suspended, so it receives mail but cannot log in or send")
+	}
 	if u.Blocked != "" {
 		fmt.Fprintln(io.out, c.advice(blockedText(u.Address, u.Blocked)))
 	}
@@ -373,6 +376,8 @@ func loginCell(u admin.User) string {
 		return "no"
 	case u.Blocked != "":
 		return "blocked"
+	case u.DomainSuspended:
+		return "suspended"
 	case u.OnOldServer:
 		return "old-server"
 	case u.Migrating:

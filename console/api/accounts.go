@@ -52,6 +52,8 @@ type account struct {
 	TwoFactor    bool              `json:"two_factor,omitempty" doc:"In lists, only with details."`
 	AppPasswords []string          `json:"app_passwords,omitempty" doc:"Their names. Not in lists."`
 
+	DomainSuspended bool `json:"domain_suspended,omitempty" doc:"Its domain is suspended, so it can neither log in nor send."`
+
 	InvitationExpiresAt time.Time `json:"invitation_expires_at,omitzero" doc:"Present if the account has an unused invitation."`
 
 	Inherited map[string]inheritedOption `json:"inherited,omitempty" doc:"The values that apply instead of the options that it has not set itself."`
@@ -71,7 +73,7 @@ func accountOf(u admin.User) account {
 	a := account{
 		Address: u.Address, ID: uint64(u.ID), Shard: uint32(u.Shard), QuotaBytes: u.Quota, Disabled: u.Disabled, Migrating: u.Migrating, OnOldServer: u.OnOldServer,
 		Source: sources[u.Origin], Role: string(u.Role), CreatedAt: u.Created, Profile: u.Info, TwoFactor: u.SecondFactor, AppPasswords: u.AppPasswords,
-		Blocked: string(u.Blocked), InvitationExpiresAt: u.InvitationExpires, Room: u.Room,
+		Blocked: string(u.Blocked), InvitationExpiresAt: u.InvitationExpires, Room: u.Room, DomainSuspended: u.DomainSuspended,
 		Inherited: inheritedOptions(settings.AccountOptions(), u.Options), options: u.Options,
 	}
 	if u.Bytes >= 0 {

@@ -155,6 +155,8 @@ type User struct {
 	Blocked LoginBlock `json:"blocked,omitempty"`
 	Options Options    `json:"options,omitempty"`
 
+	DomainSuspended bool `json:"domain_suspended,omitempty"` // so it can neither log in nor send
+
 	Migrating   bool     `json:"migrating,omitempty"` // see UserRequest
 	OnOldServer bool     `json:"on_old_server,omitempty"`
 	Serves      []string `json:"serves,omitempty"` // what depends on it, such as "the sender of host mail"; omitted in lists

@@ -15,6 +15,7 @@ import (
 // NoteEffects adds a notice for each part of a successful request that does not take effect yet, or
 // that stops something else from working.
 func (s *Service) NoteEffects(ctx context.Context, operation string, request any) {
+	s.noteSuspendedOperators(ctx, request)
 	for _, sub := range subjectsOf(operation, request) {
 		if sub.effect == onlyNames {
 			continue
@@ -24,6 +25,7 @@ func (s *Service) NoteEffects(ctx context.Context, operation string, request any
 			continue // the name can also be empty, a domain or a remote address
 		}
 		noteDelay(ctx, a, sub.effect)
+		s.noteDomainState(ctx, a, sub.effect)
 		s.noteProtection(ctx, a, request)
 		for _, use := range s.Uses(a) {
 			noteUse(ctx, a, use, s.consequence(a, use, sub.effect))
@@ -86,6 +88,10 @@ func (s *Service) consequence(a directory.Account, use Use, e effect) string {
 		return ""
 	case a.Disabled:
 		return "that mail is not sent until it is enabled"
+	case s.hosting().Pending(a.Address.Domain):
+		return "that mail is not sent until its domain is activated"
+	case s.hosting().Suspension(a.Address.Domain).Active:
+		return "that mail is not sent until the suspension is lifted"
 	case s.cfg.Directory.SendHold(a.ID).Active():
 		return "that mail does not go to other servers until the hold is released"
 	}

@@ -142,6 +142,8 @@ func (s *Service) describeUsers(ctx context.Context, accounts []directory.Accoun
 			Role:        naming.Role(s.cfg.Directory.Role(a.ID).Role),
 			Room:        s.rooms().Has(a.ID),
 			Blocked:     s.cfg.Secure.BlockOf(a.ID),
+
+			DomainSuspended: directory.Hosting{Directory: s.cfg.Directory}.Suspension(a.Address.Domain).Active,
 		}
 		if err := s.describeInvitation(ctx, a, &list[i]); err != nil {
 			return nil, err

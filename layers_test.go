@@ -129,6 +129,7 @@ var layers = map[string]int{
 	"node/internal/spamadmin":     12,
 	"node/internal/topology":      12,
 	"node/internal/tracing":       12,
+	"node/internal/domainremoval": 13,
 	"node/internal/holds":         13,
 	"node/internal/status":        13,
 	"node/internal/users":         13,

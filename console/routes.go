@@ -3,6 +3,7 @@ package console
 import (
 	"strings"
 
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/sso"
 )
@@ -75,6 +76,7 @@ func routes() []route {
 		post("/domains", admin.DomainAdd, r.addDomain, r.showDomains),
 		get("/domains/show", admin.DomainDNS, r.showDomain),
 		post("/domains/remove", admin.DomainRemove, r.removeDomain, nil),
+		post("/domains/remove-all", string(ops.DomainRemoveAll), func(v r) error { return domainRemovalHandler{v}.remove() }, r.showDomain),
 		post("/domains/two-factor", admin.DomainRequire, r.requireDomainTwoFactor, r.showDomain),
 		post("/domains/options", admin.DomainSet, func(v r) error { return optionsHandler{v}.saveDomain() }, r.showDomain),
 		post("/domains/language", admin.DomainLanguage, setDomainLanguage, r.showDomain),

@@ -407,8 +407,13 @@ func (r *adminRace) changeLifecycles() {
 			raceUndo(r, ops.RestoreAccount, admin.RestoreAccountRequest{Account: saved})
 		}
 	}
-	for _, name := range sixNames(racedDomains) {
-		race(r, ops.DomainRemove, admin.Name{Name: name}, r.domain(name, func(admin.Domain) bool { return true }).not())
+	for i, name := range sixNames(racedDomains) {
+		removed := r.domain(name, func(admin.Domain) bool { return true }).not()
+		if i%2 == 0 {
+			race(r, ops.DomainRemove, admin.Name{Name: name}, removed)
+		} else {
+			race(r, ops.DomainRemoveAll, ops.DomainRemoval{Domain: name, Force: true}, removed)
+		}
 	}
 	r.round()
 }

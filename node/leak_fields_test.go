@@ -28,6 +28,7 @@ var publicFields = map[string]string{
 	"DeletedRequest":        "Name Folder",
 	"DiagnoseRequest":       "Domains",
 	"DomainQuery":           "Only Contains After",
+	"DomainRemoval":         "Domain",
 	"DomainRequest":         "Domain Options",
 	"DumpedAccount":         "Info",
 	"DumpedAddress":         "Local Domain",

@@ -128,7 +128,7 @@ var withoutAccount = slices.Concat(
 	[]string{
 		string(ops.DomainAddWithOptions),
 		admin.DomainAdd, admin.DomainRemove, admin.DomainList, admin.DomainDNS, admin.DomainRequire, admin.DomainLanguage,
-		string(ops.DomainSearch), string(ops.SummarizeDNS),
+		string(ops.DomainSearch), string(ops.SummarizeDNS), string(ops.DomainRemoveAll),
 		admin.DomainSet, admin.DomainColleagues, admin.DiagnoseDomains, admin.KeyList, admin.KeyImport, admin.KeyRotate, admin.KeyRemove,
 	},
 	// These act on nodes or the cluster.

@@ -22,7 +22,7 @@ type domainCmd struct {
 	List   domainListCmd   `cmd:"" help:"List domains."`
 	Show   domainShowCmd   `cmd:"" help:"Show a domain's settings."`
 	Set    domainSetCmd    `cmd:"" help:"Change a domain's settings."`
-	Remove domainRemoveCmd `cmd:"" help:"Remove a domain. It must have no accounts or aliases."`
+	Remove domainRemoveCmd `cmd:"" help:"Remove a domain. Without --with-accounts, it must have no accounts or aliases."`
 	DNS    domainDNSCmd    `cmd:"" name:"dns" help:"Show or check the DNS records that a domain needs."`
 	Key    domainKeyCmd    `cmd:"" help:"Manage DKIM signing keys."`
 }
@@ -147,16 +147,6 @@ func (c *domainSetCmd) Run(ctx context.Context, io stdio) error {
 		changes = append(changes, text)
 	}
 	return done(io, c.dataFlags, nil, strings.Join(changes, "\n"))
-}
-
-type domainRemoveCmd struct {
-	dataFlags
-	Name domainName `arg:"" help:"Domain name."`
-}
-
-func (c *domainRemoveCmd) Run(ctx context.Context, io stdio) error {
-	_, err := call(ctx, c.dataFlags, ops.DomainRemove, admin.Name{Name: string(c.Name)})
-	return done(io, c.dataFlags, err, "domain "+string(c.Name)+" removed")
 }
 
 type domainListCmd struct{ dataFlags }

@@ -22,7 +22,7 @@ func (s *Server) addDomains() {
 	handle(s, route{pattern: "POST /domains", id: "create_domain", summary: "Add a domain", needs: admin.DomainAdd, status: http.StatusCreated}, s.createDomain)
 	handle(s, route{pattern: "GET /domains/{domain}", id: "get_domain", summary: "Show a domain", needs: admin.DomainList}, s.getDomain)
 	handle(s, route{pattern: "PATCH /domains/{domain}", id: "update_domain", summary: "Change a domain", needs: admin.DomainLanguage}, s.updateDomain)
-	handle(s, route{pattern: "DELETE /domains/{domain}", id: "delete_domain", summary: "Remove a domain that has no accounts or aliases", needs: admin.DomainRemove}, s.deleteDomain)
+	handle(s, route{pattern: "DELETE /domains/{domain}", id: "delete_domain", summary: "Remove a domain, optionally with its accounts and aliases", needs: admin.DomainRemove, long: true}, s.deleteDomain)
 	handle(s, route{pattern: "GET /domains/{domain}/dns", id: "list_dns_records", summary: "List the DNS records that a domain needs", needs: admin.DomainDNS}, s.listRecords)
 	handle(s, route{pattern: "GET /domains/{domain}/keys", id: "list_keys", summary: "List DKIM keys, newest first", needs: admin.KeyList}, s.listKeys)
 	handle(s, route{pattern: "POST /domains/{domain}/keys", id: "create_key", summary: "Generate or import a DKIM key", needs: admin.KeyRotate, status: http.StatusCreated}, s.createKey)
@@ -192,10 +192,6 @@ func (s *Server) updateDomain(ctx context.Context, in *updateDomainInput) (*resp
 		}
 	}
 	return respond(s.findDomain(ctx, in.Domain))
-}
-
-func (s *Server) deleteDomain(ctx context.Context, in *domainPath) (*noContent, error) {
-	return do(ctx, s, ops.DomainRemove, admin.Name{Name: in.Domain})
 }
 
 type dnsRecord struct {

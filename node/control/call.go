@@ -102,6 +102,10 @@ func accessOf(a access, req any) access {
 		shows = r.Filing == ""
 	case admin.UndeleteRequest:
 		shows = r.DryRun
+	case ops.DomainRemoval:
+		if r.DryRun {
+			return readsCluster
+		}
 	case admin.RecoverRequest:
 		if r.Survivors == nil {
 			return readsCluster

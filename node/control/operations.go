@@ -33,6 +33,7 @@ func (s *Server) table() []row {
 		undeleteOperations(s.undelete),
 
 		// These also need the Server, because they manage roles or act in the caller's name.
+		domainRemovalOperations(s),
 		s.invitationOperations(s.invite),
 		s.leaverOperations(s.leavers),
 		s.roleOperations(),

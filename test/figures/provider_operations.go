@@ -264,6 +264,9 @@ func settingOperations() []step {
 			return admin.SendLimitsRequest{Name: s.newDomain(), Hourly: new(100)}
 		}),
 		operation(ops.DomainRemove, domainName),
+		operation(ops.DomainRemoveAll, func(s *site) ops.DomainRemoval {
+			return ops.DomainRemoval{Domain: s.newDomain(), Force: true}
+		}).after(operation(ops.DomainAdd, domainName).do),
 		operation(ops.RouteAdd, func(s *site) admin.RouteRequest {
 			return admin.RouteRequest{Route: admin.Route{RouteKey: route(s), RouteOptions: admin.RouteOptions{Via: s.relayAddr}}}
 		}),

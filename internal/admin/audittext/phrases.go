@@ -21,6 +21,7 @@ func accountPhrases() []phrase {
 		{"domain.add", "add the domain {target}"},
 		{"domain.add.options", "add the domain {target}"},
 		{"domain.remove", "remove the domain {target}"},
+		{"domain.remove-all", "remove the domain {target} with its accounts and aliases"},
 		{"domain.require two_factor=true", "require two-factor authentication in {target}"},
 		{"domain.require", "make two-factor authentication optional in {target}"},
 		{"domain.set", "change the domain {target}"},

@@ -1,0 +1,23 @@
+package ops
+
+// DomainRemoveAll removes a domain with its accounts, aliases and domain aliases.
+const DomainRemoveAll Op[DomainRemoval, RemovedDomain] = "domain.remove-all"
+
+// A DomainRemoval names the domain to remove.
+type DomainRemoval struct {
+	Domain string `json:"domain"`
+	Force  bool   `json:"force,omitempty"`   // even if mail is queued, or a queue cannot be read
+	DryRun bool   `json:"dry_run,omitempty"` // only check and count
+}
+
+// A RemovedDomain describes what one DomainRemoval removed, or would remove in a dry run.
+type RemovedDomain struct {
+	Domain        string   `json:"domain"`
+	Accounts      int64    `json:"accounts"`
+	Aliases       int64    `json:"aliases"` // including those of its domain aliases
+	DomainAliases []string `json:"domain_aliases,omitempty"`
+	Recoverable   bool     `json:"recoverable"` // the accounts are kept for the usual time
+
+	// Queued reports that mail from or for the domain is queued, or may be. It is set only with Force.
+	Queued bool `json:"queued,omitempty"`
+}

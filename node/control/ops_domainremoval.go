@@ -1,0 +1,34 @@
+package control
+
+import (
+	"context"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/domainremoval"
+	"github.com/covey-mail/covey/node/internal/pickup"
+)
+
+// domainRemovalOperations needs the Server, because the removal runs other operations in the caller's name.
+func domainRemovalOperations(s *Server) []row {
+	svc := domainremoval.New(domainremoval.Config{
+		Directory:     s.cfg.Directory,
+		Outbound:      s.queues.WholeQueue,
+		LocalQueue:    s.queues.LocalQueue,
+		InSource:      func(ctx context.Context, a covey.Address) bool { return s.logins.LookupExternal(ctx, a).There },
+		SendsHostMail: func(a directory.Account) bool { return pickup.SendsAs(s.cfg.Directory, a) },
+		RemoveAccount: runByName(s, ops.UserRemove),
+		RemoveAlias:   runByName(s, ops.AliasRemove),
+		RemoveDomain:  runByName(s, ops.DomainRemove),
+	})
+	return []row{newRow(ops.DomainRemoveAll, changesOther, svc.Remove, nil)}
+}
+
+func runByName[Resp any](s *Server, op ops.Op[admin.Name, Resp]) func(context.Context, string) error {
+	return func(ctx context.Context, name string) error {
+		_, err := Run(ctx, s, op, admin.Name{Name: name})
+		return err
+	}
+}

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -211,7 +212,11 @@ func (v *request) removedAccount() (admin.Account, error) {
 func (v *request) reviveAccount() error {
 	a, err := v.removedAccount()
 	if err == nil {
-		a, err = call(v, ops.UserRevive, admin.ReviveRequest{ID: a.ID})
+		a, err = call(v, ops.UserRevive, admin.ReviveRequest{ID: a.ID, Confirm: v.confirmed()})
+	}
+	var former ops.FormerOwnerError
+	if errors.As(err, &former) {
+		return v.confirm(confirmation{Title: "Recover " + former.Address + "?", Button: "Recover account", Cancel: "/accounts/removed", Effects: []string{former.Error() + "."}})
 	}
 	if err != nil {
 		return err

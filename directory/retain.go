@@ -165,7 +165,12 @@ type Retained struct {
 // RetainAccount removes an account but keeps its mail and directory data; see the RetainAccount
 // command.
 func (s *Service) RetainAccount(ctx context.Context, addr covey.Address) (Retained, error) {
-	return resultOf[Retained](ctx, s, RetainAccount{Address: speller{s.state}.accountToChange(addr), Time: s.now()})
+	c := RetainAccount{Address: speller{s.state}.accountToChange(addr), Time: s.now()}
+	// AddDomain may date a domain a second ahead. An earlier removal would count as that of a previous owner.
+	if created := s.DomainCreated(addr.Domain); c.Time.Before(created) {
+		c.Time = created
+	}
+	return resultOf[Retained](ctx, s, c)
 }
 
 // PurgeAccount ends the retention of an account. Its mail is deleted later; see Drops. It returns

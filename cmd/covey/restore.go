@@ -36,6 +36,7 @@ type restoreCmd struct {
 	Folder  string `help:"With --account: restore only this folder and its subfolders." placeholder:"NAME"`
 	Message string `help:"With --account: restore only the message with this Message-ID or, together with --folder, this UID." placeholder:"ID"`
 	Into    string `help:"With --account: restore into this address instead. Required for the mail of an address's previous owner." placeholder:"ADDRESS"`
+	Yes     bool   `help:"With --account: confirm bringing back an account from before its domain was added, which may be a former customer's. Required if the domain has a plan."`
 
 	LostShards bool `help:"Restore the shards that had no survivor in covey cluster recover, into the running cluster."`
 	DryRun     bool `help:"Show what would be restored, and change nothing."`

@@ -44,6 +44,7 @@ type restorePlan struct {
 	sameOwner bool
 
 	explicitTarget bool // --into is given
+	confirmed      bool // --into or --yes is given
 }
 
 func (c *restoreCmd) restoreAccount(ctx context.Context, io stdio, src *backup.Reader) error {
@@ -53,6 +54,7 @@ func (c *restoreCmd) restoreAccount(ctx context.Context, io stdio, src *backup.R
 	}
 	defer client.Close()
 	plan := &restorePlan{client: client, mail: transfer.NewClient(client.Transfer), src: src, explicitTarget: c.Into != ""}
+	plan.confirmed = c.Yes || plan.explicitTarget
 	if err := plan.findSource(ctx, c.Account); err != nil {
 		return err
 	}
@@ -211,9 +213,10 @@ func (p *restorePlan) bringBack(ctx context.Context) (err error) {
 	address := p.to.Address
 	switch {
 	case p.to.ID == 0:
-		p.to, err = ops.RestoreAccount.Call(ctx, p.client, admin.RestoreAccountRequest{Account: p.from.Dumped, Address: address, Saved: p.src.Info().Started})
+		r := admin.RestoreAccountRequest{Account: p.from.Dumped, Address: address, Saved: p.src.Info().Started, Confirm: p.confirmed}
+		p.to, err = ops.RestoreAccount.Call(ctx, p.client, r)
 	case !p.to.Removed.IsZero():
-		p.to, err = ops.UserRevive.Call(ctx, p.client, admin.ReviveRequest{ID: p.to.ID, Address: address})
+		p.to, err = ops.UserRevive.Call(ctx, p.client, admin.ReviveRequest{ID: p.to.ID, Address: address, Confirm: p.confirmed})
 	}
 	if errors.Is(err, core.Exists) || admin.NotFound(err) {
 		return fmt.Errorf("bring back account %s: %w; or choose another address with --into", address, err)

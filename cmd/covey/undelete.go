@@ -28,6 +28,7 @@ type undeleteCmd struct {
 	Into    string `help:"Copy the mail to this account instead. If the address had a previous owner, that owner's mail is copied." placeholder:"ADDRESS"`
 	ToInbox bool   `help:"Put the messages in the Inbox instead of the folders that they were deleted from."`
 	DryRun  bool   `help:"Show what would be recovered, and change nothing."`
+	Yes     bool   `help:"Confirm bringing back an account from before its domain was added, which may be a former customer's. Required if the domain has a plan."`
 
 	Notify     bool `help:"Also notify the participants of recovered upcoming meetings, who may still see them as canceled or declined."`
 	NotifyOnly bool `help:"Notify the participants of meetings that were recovered earlier, and recover nothing more."`
@@ -37,6 +38,7 @@ func (c *undeleteCmd) Run(ctx context.Context, io stdio) error {
 	stop := time.AfterFunc(5*time.Second, func() { io.warn("still working; it is safe to interrupt this command and run it again") })
 	r, err := call(ctx, c.dataFlags, ops.Undelete, admin.UndeleteRequest{
 		DeletedRequest: c.request(c.Address), Into: c.Into, ToInbox: c.ToInbox, DryRun: c.DryRun, Notify: c.Notify, NotifyOnly: c.NotifyOnly,
+		Confirm: c.Yes,
 	})
 	if stop.Stop(); admin.NotFound(err) || err == nil && !r.Revived && len(r.ByFolder) == 0 {
 		if s, err := call(ctx, c.dataFlags, ops.ClusterSet, admin.Settings{}); err == nil && !keepsDeleted(s) {

@@ -97,6 +97,7 @@ type undeleteRequest struct {
 	Into    string    `json:"into,omitempty" doc:"Copy the mail to this account instead."`
 	ToInbox bool      `json:"to_inbox,omitempty" doc:"Put the messages in the Inbox instead of the folders that they were deleted from. Not together with into."`
 	DryRun  bool      `json:"dry_run,omitempty"`
+	Confirm bool      `json:"confirm,omitempty" doc:"Bring back an account from before its domain was added, which may be a former customer's. Required if the domain has a plan."`
 
 	Notify     bool `json:"notify,omitempty" doc:"Also notify the participants of recovered upcoming meetings. Not together with into."`
 	NotifyOnly bool `json:"notify_only,omitempty" doc:"Like notify, but recover nothing more."`
@@ -129,7 +130,7 @@ func (s *Server) undelete(ctx context.Context, in *undeleteInput) (*response[und
 	b := valueOf(in.Body)
 	u, err := call(ctx, s, ops.Undelete, admin.UndeleteRequest{
 		DeletedRequest: admin.DeletedRequest{Name: in.Address, Since: b.Since, Folder: b.Folder}, Into: b.Into, ToInbox: b.ToInbox, DryRun: b.DryRun,
-		Notify: b.Notify, NotifyOnly: b.NotifyOnly,
+		Notify: b.Notify, NotifyOnly: b.NotifyOnly, Confirm: b.Confirm,
 	})
 	return respond(undeleteResult{
 		Address: u.Account.Address, Into: valueOf(u.Into).Address, AccountRecovered: u.Revived, DryRun: u.DryRun,

@@ -64,6 +64,7 @@ type RemovedPage struct {
 type ReviveRequest struct {
 	ID      covey.AccountID `json:"id"`
 	Address string          `json:"address,omitempty"` // a free address; the default is the one that the account had
+	Confirm bool            `json:"confirm,omitempty"` // see UndeleteRequest
 }
 
 // A RenameRequest changes an account's address.
@@ -77,6 +78,7 @@ type RestoreAccountRequest struct {
 	Account directory.DumpedAccount `json:"account"`
 	Address string                  `json:"address,omitempty"` // a free address; the default is the one in the dump
 	Saved   time.Time               `json:"saved,omitzero"`    // when the dump was made, if known
+	Confirm bool                    `json:"confirm,omitempty"` // see UndeleteRequest
 }
 
 // Migrating describes the accounts that defer mail and logins because they are being imported.

@@ -74,6 +74,8 @@ type UndeleteRequest struct {
 	Notify     bool `json:"notify,omitempty"`      // notify the participants of recovered meetings; not with Into
 	NotifyOnly bool `json:"notify_only,omitempty"` // like Notify, but recover nothing more
 
+	Confirm bool `json:"confirm,omitempty"` // bring back an account that predates its domain, although that has a plan
+
 	// RoomsOnly recovers nothing, and only books the rooms of the meetings that were imported or restored.
 	RoomsOnly bool `json:"rooms_only,omitempty"`
 }

@@ -43,7 +43,7 @@ func ownLocalQueue(ctx context.Context, d *scope, r admin.QueueRequest, op Opera
 		if q.Left > len(q.Recipients) {
 			all.Incomplete = true
 		}
-		q.Recipients = slices.DeleteFunc(q.Recipients, func(to admin.QueuedRecipient) bool { return !d.ownsAddress(to.Address) })
+		q.Recipients = slices.DeleteFunc(q.Recipients, func(to admin.QueuedRecipient) bool { return !d.ownedAt(to.Address, q.Since) })
 		q.Left = len(q.Recipients)
 		if q.Error != "" {
 			q.Error = "the mailbox is temporarily unavailable"

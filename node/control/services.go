@@ -170,6 +170,8 @@ func (s *Server) addSharedServices(cfg Config) {
 		DropMail:   s.steps.RunPurge,
 		IsExternal: s.logins.IsExternalAccount,
 		Logger:     s.log,
+
+		IsDomainAdmin: func(ctx context.Context) bool { return callerRole(ctx) == admin.DomainAdmin },
 	})
 	s.lifecycle = lifecycle.New(lifecycle.Config{
 		Directory:      cfg.Directory,

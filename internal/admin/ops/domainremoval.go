@@ -21,3 +21,11 @@ type RemovedDomain struct {
 	// Queued reports that mail from or for the domain is queued, or may be. It is set only with Force.
 	Queued bool `json:"queued,omitempty"`
 }
+
+// A FormerOwnerError rejects bringing back an account that predates its domain, until that is confirmed.
+type FormerOwnerError struct{ Address string }
+
+func (e FormerOwnerError) Error() string {
+	return e.Address + " is from before its domain was added, so it may be a former customer's account: " +
+		"its old password would work again, and the domain's present admins could read its mail"
+}

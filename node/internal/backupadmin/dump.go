@@ -1,6 +1,7 @@
 package backupadmin
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -39,6 +40,11 @@ func (s *Service) RestoreAccount(ctx context.Context, r admin.RestoreAccountRequ
 		if err := naming.RejectNewPattern(ctx, s.cfg.Directory, addr); err != nil {
 			return admin.Account{}, err
 		}
+	}
+	lastSeen := cmp.Or(r.Account.Removed, r.Saved, r.Account.Created)
+	err = s.cfg.Undelete.CheckReturn(ctx, undelete.Return{From: r.Account.Address.Address(), To: addr, LastSeen: lastSeen, Confirmed: r.Confirm})
+	if err != nil {
+		return admin.Account{}, err
 	}
 	if !r.Saved.IsZero() {
 		r.Account, err = s.cfg.Directory.SavedAt(r.Account, r.Saved)

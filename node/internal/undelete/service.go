@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,7 +16,7 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// A Config holds the dependencies of a Service. All fields but Memory are required.
+// A Config holds the dependencies of a Service. All fields but Memory and IsDomainAdmin are required.
 type Config struct {
 	Directory *directory.Service
 	Memory    meeting.Budget                                               // unlimited if zero
@@ -25,6 +26,9 @@ type Config struct {
 	Removed    func(context.Context, directory.Account)    // called after a removal; cancels scheduled mail
 	Recovered  func(context.Context, directory.Account)    // called after a removed account has returned
 	IsExternal func(context.Context, covey.Address) bool   // whether the account database has the account
+
+	// IsDomainAdmin reports whether an address must not refer to the accounts of its domain's former owners.
+	IsDomainAdmin func(context.Context) bool
 
 	Logger *slog.Logger
 }
@@ -88,6 +92,7 @@ func (s *Service) Lookup(ctx context.Context, name string) (current directory.Ac
 	if retained, err = dir.RetainedAt(addr); err != nil {
 		return current, nil, err
 	}
+	retained = slices.DeleteFunc(retained, func(r directory.Retained) bool { return s.isHidden(ctx, r) })
 	if len(retained) == 0 { // the account may so far exist only in the account database
 		c, err := dir.Credentials(ctx, addr)
 		return c.Account, nil, err

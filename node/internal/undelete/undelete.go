@@ -50,7 +50,7 @@ func (s *Service) Undelete(ctx context.Context, r admin.UndeleteRequest) (admin.
 	if u.report.Into != nil {
 		owner, err = *u.report.Into, u.copyAll(ctx)
 	} else if !r.NotifyOnly {
-		if err = s.reviveIfRemoved(ctx, &u); err == nil {
+		if err = s.reviveIfRemoved(ctx, &u, r); err == nil {
 			err = u.recoverAll(ctx)
 		}
 	}
@@ -109,7 +109,7 @@ func (s *Service) chooseAccounts(ctx context.Context, r admin.UndeleteRequest, r
 }
 
 // reviveIfRemoved brings back the account of an undeletion if it was removed.
-func (s *Service) reviveIfRemoved(ctx context.Context, u *undeletion) error {
+func (s *Service) reviveIfRemoved(ctx context.Context, u *undeletion, r admin.UndeleteRequest) error {
 	a := u.report.Account
 	if a.Removed.IsZero() {
 		return nil
@@ -121,10 +121,16 @@ func (s *Service) reviveIfRemoved(ctx context.Context, u *undeletion) error {
 	if u.filter.Folder != "" {
 		return covey.Errorf(covey.Invalid, "account %s was removed; omit --folder to recover the whole account, or copy the folder with %s", a.Address, copyHint)
 	}
+	removed, err := s.cfg.Directory.RetainedByID(a.ID)
+	if err == nil {
+		err = s.CheckReturn(ctx, Return{From: removed.Address, LastSeen: a.Removed, Confirmed: r.Confirm || r.DryRun})
+	}
+	if err != nil {
+		return err
+	}
 	if u.report.Revived = true; u.report.DryRun {
 		return nil
 	}
-	var err error
 	u.report.Account, err = s.Revive(ctx, a.ID, covey.Address{})
 	if errors.Is(err, covey.Exists) || errors.Is(err, covey.NotFound) {
 		return fmt.Errorf("cannot recover account %s: %w; its mail can be copied with %s", a.Address, err, copyHint)

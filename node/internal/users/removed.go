@@ -8,6 +8,7 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
+	"github.com/covey-mail/covey/node/internal/undelete"
 )
 
 // RemovedUsers returns a page of the removed accounts that are still kept.
@@ -46,6 +47,10 @@ func (s *Service) ReviveUser(ctx context.Context, r admin.ReviveRequest) (admin.
 		if err := naming.RejectNewPattern(ctx, s.cfg.Directory, addr); err != nil {
 			return admin.Account{}, err
 		}
+	}
+	err = s.cfg.Undelete.CheckReturn(ctx, undelete.Return{From: removed.Address, To: addr, LastSeen: removed.Removed, Confirmed: r.Confirm})
+	if err != nil {
+		return admin.Account{}, err
 	}
 	return s.cfg.Undelete.Revive(ctx, r.ID, addr)
 }

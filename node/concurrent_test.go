@@ -23,7 +23,7 @@ var notRaced = map[string][]string{
 		admin.CompactStatus, admin.UserLeaving, admin.OIDCShow, admin.AccountsShow, admin.AccountsTry, admin.UserMoving,
 		admin.RebalancePlan, admin.RebalanceStatus, admin.TokenList, admin.RouteList, admin.RouteTest, admin.SecretList,
 		admin.UserReview, admin.Compare, admin.CompareContents, admin.NodeStatus, admin.DiagnoseNode, admin.NodeCheck, admin.NodeLoss,
-		admin.SwitchStatus, admin.UserInShard,
+		admin.SwitchStatus, admin.UserInShard, string(ops.UserExport),
 	},
 	"changes the nodes that the test runs through, or needs a pair or a lost quorum": {
 		admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, admin.NodeGiveUp, admin.ClusterSwitch, admin.ClusterPair, admin.ClusterFinalize,

@@ -33,6 +33,7 @@ var publicFields = map[string]string{
 	"DumpedAccount":         "Info",
 	"DumpedAddress":         "Local Domain",
 	"DumpedAuthenticator":   "Name",
+	"ExportRequest":         "Address Run",
 	"Forwarding":            "To SetBy Missing",
 	"HistoryRequest":        "Period",
 	"HoldAccountRequest":    "Address Reason",

@@ -39,7 +39,7 @@ var operatorOperations = []string{
 	admin.HostMailEnable, admin.HostMailDisable, admin.RouteAdd, admin.RouteList, admin.RouteRemove, admin.RouteTest,
 	admin.CompactStart, admin.CompactStop, admin.CompactStatus,
 	string(ops.DomainAddWithOptions),
-	string(ops.QueuePauses), string(ops.QueueLimits), string(ops.QueueLimit), string(ops.DomainRemoveAll),
+	string(ops.QueuePauses), string(ops.QueueLimits), string(ops.QueueLimit), string(ops.DomainRemoveAll), string(ops.UserExport),
 	admin.RoleSet, admin.RoleRemove, admin.RoleList, admin.TokenCreate, admin.TokenList, admin.TokenRevoke,
 	admin.BackupShow, admin.BackupBegin, admin.BackupClusters, admin.BackupSet, admin.BackupStart, admin.BackupKeys, admin.BackupReport, admin.BackupRuns, admin.BackupRestore,
 	admin.UserLink, admin.OIDCShow, admin.OIDCSet, admin.OIDCRemove, admin.RebalancePlan, admin.RebalanceStatus, admin.RebalanceStart, admin.RebalanceStop,

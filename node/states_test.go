@@ -106,6 +106,8 @@ var stateTable = []accountState{
 var withoutAccount = slices.Concat(
 	// These create an account.
 	[]string{admin.UserAdd, admin.RestoreAccount},
+	// This only records an export, whatever the state of the account.
+	[]string{string(ops.UserExport)},
 	// These list or search.
 	[]string{
 		admin.UserList, admin.UserSearch, admin.UserInShard, admin.UserRemoved, admin.UserNearlyFull, admin.DeletedAccounts,

@@ -253,17 +253,17 @@ func (h handler) checkWritable() error {
 	return nil
 }
 
-// Writes reports whether a request applies commands to a shard, other than the one with which a
-// backup delays account moves.
+// Writes reports whether a request applies commands to a shard, other than those with which a
+// backup delays account moves and marks the shard.
 func Writes(request []byte) bool {
 	if len(request) > 1 && op(request[0]) == opLostShard {
 		request = request[1:]
 	}
-	return len(request) > 0 && op(request[0]) == opApply && !holdsMoves(request[1:])
+	return len(request) > 0 && op(request[0]) == opApply && !belongsToBackup(request[1:])
 }
 
-func holdsMoves(fields []byte) bool {
-	const maxSize = 512 // larger requests carry mail, and are not worth decoding twice
+func belongsToBackup(fields []byte) bool {
+	const maxSize = 16 << 10 // larger requests carry mail, and are not worth decoding twice
 	if len(fields) > maxSize {
 		return false
 	}
@@ -271,8 +271,13 @@ func holdsMoves(fields []byte) bool {
 	if len(cmds) != 1 {
 		return false
 	}
-	step, ok := cmds[0].(storage.MoveStep)
-	return ok && step.Op == storage.MoveHold
+	switch c := cmds[0].(type) {
+	case storage.MoveStep:
+		return c.Op == storage.MoveHold
+	case storage.MarkBackup:
+		return true
+	}
+	return false
 }
 
 // RecordKinds returns the kinds of record that a request changes, so that the caller can refuse

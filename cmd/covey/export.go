@@ -20,8 +20,8 @@ import (
 
 type exportCmd struct {
 	dataFlags
-	Address string  `arg:"" help:"Address of the account, or id:N. A removed account can only be specified by its ID."`
-	Path    string  `arg:"" help:"New or empty directory. With --folder, it can also be a new file that ends in .mbox."`
+	Address string  `arg:"" help:"Address of the account, or id:N, or a domain to export all its accounts and aliases. A removed account can only be specified by its ID."`
+	Path    string  `arg:"" help:"New or empty directory, or an incomplete export of the same domain. With --folder, it can also be a new file that ends in .mbox."`
 	Format  *string `enum:"maildir,mbox" help:"Format: maildir, with Dovecot's UID lists, or mbox (default: mbox if the path ends in .mbox, otherwise maildir)." placeholder:"FORMAT"`
 	Folder  string  `help:"Export only this folder and its subfolders." placeholder:"NAME"`
 	From    string  `help:"Export from the backup in this directory or at s3://BUCKET/PREFIX. No node is needed." placeholder:"DEST"`
@@ -57,11 +57,17 @@ func (c *exportCmd) Run(ctx context.Context, io stdio) error {
 	if err := checkAddressFirst(c.Address, c.Path); err != nil {
 		return err
 	}
+	if c.From != "" && c.namesDomain() {
+		return usageError("--from applies only to the export of one account")
+	}
 	if c.From != "" {
 		return c.fromBackup(ctx, io)
 	}
 	if c.At != (timeArg{}) || c.Cluster != "" || c.repositoryFlags != (repositoryFlags{}) {
 		return usageError("--at, --cluster, --key-file and --s3-endpoint apply to a backup: specify it with --from DEST")
+	}
+	if c.namesDomain() {
+		return c.exportDomain(ctx, io)
 	}
 	dir, err := c.dir()
 	if err != nil {
@@ -78,6 +84,9 @@ func (c *exportCmd) Run(ctx context.Context, io stdio) error {
 	a, err := c.choose(ops.FindAccount.Call(ctx, client, admin.Name{Name: c.Address}))
 	if err != nil {
 		return err
+	}
+	if _, err := ops.UserExport.Call(ctx, client, ops.ExportRequest{Address: a.Address, ID: a.ID}); err != nil {
+		io.warn("the export is not recorded in the audit log: %v", err) // an older node can still export
 	}
 	return c.write(ctx, io, a, nodeExportSource(transfer.NewClient(client.Transfer), transfer.Account{ID: a.ID, Shard: a.Shard}))
 }
@@ -115,12 +124,20 @@ func (c *exportCmd) fromBackup(ctx context.Context, io stdio) error {
 	if !strings.HasPrefix(c.Address, "id:") && c.hasNewOwner(ctx, a, run.Info().Cluster.String()) {
 		return fmt.Errorf("%s has had a different owner since that backup; to export the previous owner's mail, specify id:%d", c.Address, a.ID)
 	}
+	c.recordBackupExport(ctx, a, run.Info().ID)
 	c.backup = run.Info().Started
 	source, err := backupExportSource(ctx, run, transfer.Account{ID: a.ID, Shard: a.Shard})
 	if err != nil {
 		return err
 	}
 	return c.write(ctx, io, a, source)
+}
+
+// recordBackupExport adds an entry to the audit log if a node is running here, which such an export does not need.
+func (c *exportCmd) recordBackupExport(ctx context.Context, a admin.Account, run string) {
+	ctx, cancel := context.WithTimeout(ctx, settingTimeout)
+	defer cancel()
+	_, _ = call(ctx, c.dataFlags, ops.UserExport, ops.ExportRequest{Address: a.Address, ID: a.ID, Run: run})
 }
 
 // hasNewOwner reports whether the cluster that made a backup is running here, and has since given

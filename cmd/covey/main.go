@@ -41,7 +41,7 @@ type commands struct {
 	Apply   applyCmd   `cmd:"" help:"Create the domains, accounts, aliases, roles, settings and backup schedule that a file declares."`
 	Domain  domainCmd  `cmd:"" help:"Manage domains."`
 	User    userCmd    `cmd:"" help:"Manage accounts."`
-	Export  exportCmd  `cmd:"" help:"Write an account's mail to a Maildir or to mbox files, with its calendars and contacts."`
+	Export  exportCmd  `cmd:"" help:"Write the mail of an account or a domain to Maildirs or mbox files, with calendars and contacts."`
 	Alias   aliasCmd   `cmd:"" help:"Manage aliases."`
 	Passwd  passwdCmd  `cmd:"" help:"Set an account's password."`
 	Node    nodeCmd    `cmd:"" help:"Manage the nodes of the cluster."`

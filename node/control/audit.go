@@ -262,7 +262,7 @@ func isLoggable(field string) bool {
 		"id", "to", "forward", "list", "members_only", "everyone", "except", "named_senders",
 		"into", "folder", "since", "until", "dry_run", "senders", "list_id", "filing", "every", "at", "keep", "state", "run",
 		"remove_shares", "remove_tokens", "remove_second_factor", "disable", "copy_to", "remove", "cancel", "cancel_meetings",
-		"postmaster", "untried", "hold", "shard", "survivors", "force", "confirm", "first",
+		"postmaster", "untried", "hold", "shard", "survivors", "force", "confirm", "with_hash", "first",
 		"issuer", "subject", "client_id", "noPassword", "delegate", "read_only", "send_as",
 		"role", "domains", "expires", "two_factor", "change", "deliveries", "from", "all", "limit", "rate", "erase",
 		"hourly", "daily", "bounces", "author", "sent_by", "language", "colleagues", "calendar",

@@ -12,6 +12,7 @@ import (
 func backupOperations(svc *backupadmin.Service, b *backups.Service) []row {
 	return []row{
 		newRow(ops.RestoreAccount, changesDirectory, svc.RestoreAccount, nil),
+		newRow(ops.UserExport, changesOther, svc.Export, nil),
 		newRow(ops.BackupShow, readsCluster, noRequest(func(context.Context) admin.BackupStatus { return b.Status() }), nil),
 		newRow(ops.BackupBegin, readsCluster, func(context.Context, admin.Empty) (admin.Done, error) {
 			return admin.Done{}, b.Supported()

@@ -302,6 +302,7 @@ func backupOperations() []step {
 		repeated(ops.BackupClusters, admin.Empty{}),
 		repeated(ops.BackupRuns, admin.Empty{}),
 		repeated(ops.BackupKeys, admin.Empty{}),
+		repeated(ops.UserExport, ops.ExportRequest{Address: siteReader}),
 		operation(ops.BackupRestore, func(s *site) admin.BackupRestoreRequest {
 			return admin.BackupRestoreRequest{Address: siteSubject, Run: s.run}
 		}),

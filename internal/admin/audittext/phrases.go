@@ -64,6 +64,9 @@ func accountPhrases() []phrase {
 		{"user.move", "move the account {target} to shard {shard}"},
 		{"user.rename", "change the address of {target} to {to}"},
 		{"user.restore", "restore the account {target} from a backup"},
+		{"user.export run", "export the mail of {target} from backup {run}"},
+		{"user.export with_hash=true", "export the mail and the password hash of {target}"},
+		{"user.export", "export the mail of {target}"},
 		{"user.link", "link {target} to single sign-on"},
 		{"user.unlink", "unlink {target} from single sign-on"},
 

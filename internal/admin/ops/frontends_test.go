@@ -25,6 +25,7 @@ var gaps = []struct {
 }{
 	{both, "a step of covey backup or covey restore, which read or write the repository on the node's host",
 		"BackupBegin BackupReport BackupClusters RestoreAccount ClusterRestored"},
+	{both, "a step of covey export, which writes files on the node's host", "UserExport"},
 	{both, "returns or replaces secrets that open all mail, so it needs access to the host",
 		"BackupKeys SecretList SecretRotate"},
 	{both, "disaster recovery, which can discard mail and must work without the quorum that logins need",

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -38,7 +39,7 @@ func TestRemoveDomainWithAccounts(t *testing.T) {
 	call(t, n, ops.DomainAdd, admin.Name{Name: second})
 	call(t, n, ops.DomainAdd, admin.Name{Name: third})
 	call(t, n, ops.AliasAdd, admin.Alias{Address: "@" + second, Targets: []string{"@" + rival}})
-	call(t, n, ops.AliasAdd, admin.Alias{Address: "@" + third, Targets: []string{"@" + second}})
+	call(t, n, ops.AliasAdd, admin.Alias{Address: "@" + third, Targets: []string{"@" + rival}})
 	for _, name := range []string{"@" + rival, "x@" + rival, "y@" + rival, "z@" + second} {
 		call(t, n, ops.AliasAdd, admin.Alias{Address: name, Targets: []string{rivalUser}})
 	}
@@ -145,4 +146,30 @@ func TestRemoveDomainTwiceWhileItsAdminAddsAccounts(t *testing.T) {
 	if left := call(t, f.n, ops.DomainList, admin.Empty{}); len(left) != 1 {
 		t.Errorf("domains left: %+v", left)
 	}
+}
+
+func TestRemoveDomainInConsoleAndAPI(t *testing.T) {
+	t.Parallel()
+	n, u := withConsole(t)
+	call(t, n, ops.DomainAdd, admin.Name{Name: rival})
+	ann := call(t, n, ops.UserAdd, admin.UserRequest{Address: rivalUser, Hash: new(cheapPassword)})
+	u.logIn("alice").get("/domains/show?name="+rival).expect(200, "/domains/remove-all")
+	u.post("/domains/remove-all?name=example.org").expect(409, "is an operator")
+	u.post("/domains/remove-all?name="+rival).expect(200, "1 account and 0 aliases will be removed")
+	u.post("/domains/remove-all?name="+rival, "confirmed", "yes").expect(200, "was removed, with 1 account")
+
+	call(t, n, ops.DomainAdd, admin.Name{Name: rival})
+	call(t, n, ops.DomainSet, admin.DomainRequest{Domain: rival, Options: map[string]string{"max_accounts": "10"}})
+	revive := fmt.Sprintf("/accounts/revive?id=%d", ann.ID)
+	u.post(revive).expect(200, "former customer", "!was recovered")
+	u.post(revive, "confirmed", "yes").expect(200, "was recovered")
+
+	api := func(r admin.TokenRequest, query string) *consoleUser {
+		u.header.Set("Authorization", "Bearer "+call(t, n, ops.TokenCreate, r).Secret)
+		return u.send(http.MethodDelete, "/api/v1/domains/"+rival+query, "application/json", strings.NewReader(""))
+	}
+	api(admin.TokenRequest{Name: "customer", Role: admin.DomainAdmin, Domains: []string{rival}}, "?with_accounts=true").expect(403)
+	api(admin.TokenRequest{Name: "a", Role: admin.Operator}, "?force=true").expect(422, "with_accounts")
+	api(admin.TokenRequest{Name: "b", Role: admin.Operator}, "?with_accounts=true").expect(204)
+	api(admin.TokenRequest{Name: "c", Role: admin.Operator}, "?with_accounts=true").expect(404)
 }

@@ -263,7 +263,7 @@ func Writes(request []byte) bool {
 }
 
 func belongsToBackup(fields []byte) bool {
-	const maxSize = 16 << 10 // larger requests carry mail, and are not worth decoding twice
+	const maxSize = storage.MaxRecordValue + 512 // larger requests carry mail, and are not worth decoding twice
 	if len(fields) > maxSize {
 		return false
 	}

@@ -34,7 +34,8 @@ func needsOutbound(forwards []directory.Forward) bool {
 // storedForward restores the forward of an alias from a storage.Resolution.
 func (c *ForwardConfig) storedForward(to, via covey.Address) directory.Forward {
 	_, routed := c.Directory.Routes().ForDomain(routing.Application, to.Domain)
-	return directory.Forward{To: to, Via: via, Application: routed || to == via}
+	followsMX := c.isPending(to.Domain) && to.Domain != via.Domain
+	return directory.Forward{To: to, Via: via, Application: routed && !followsMX || to == via}
 }
 
 // markForApplication makes a.ForApplication true.

@@ -21,16 +21,22 @@ const journalFolder = "Journal"
 type Archiver struct{ Service *Service }
 
 // Archive returns the address that gets the report now, and its account if it is local. Without a route,
-// or if the domain has a new owner, that is the archive at the time when the message was accepted.
+// or if the domain has a new owner, that is the archive at the time when the message was accepted. An archive
+// in another domain that is pending is not local.
 func (a Archiver) Archive(m *storage.OutgoingMessage) (string, covey.AccountID) {
 	dir := a.Service.cfg.Forward.Directory
 	entry := &m.Recipients[0]
 	j := entry.Forward.Journal
+	address, account := entry.Address, j.Archive
 	route, ok := dir.Routes().Get(routing.Journal, j.Domain)
-	if !ok || m.Time.Unix() < dir.DomainCreated(j.Domain).Unix() {
-		return entry.Address, j.Archive
+	if ok && m.Time.Unix() >= dir.DomainCreated(j.Domain).Unix() {
+		address, account = route.Archive.String(), route.Account
 	}
-	return route.Archive.String(), route.Account
+	to, _ := covey.ParseSender(address) // it was valid when the route was added
+	if a.Service.cfg.Forward.isPending(to.Domain) && dir.DomainName(to.Domain) != dir.DomainName(j.Domain) {
+		return address, 0
+	}
+	return address, account
 }
 
 // Report returns the report on a stored message. Its summary has only the header, size and flags. The

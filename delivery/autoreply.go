@@ -35,7 +35,11 @@ func (s *Service) Answer(ctx context.Context, a Answer) error {
 	}
 	held := s.lists.largestDelivery()
 	defer held.Release()
-	to, err := s.recipientAt(held.Attach(ctx), a.To, a.Received)
+	var to Recipient
+	err := s.cfg.Forward.checkActivated(a.To)
+	if err == nil {
+		to, err = s.recipientAt(held.Attach(ctx), a.To, a.Received)
+	}
 	if errors.Is(err, covey.Denied) { // an external domain
 		to, err = s.Outside(a.Account.ID, a.To, 0)
 		to.Notify = NotifyNever

@@ -85,7 +85,7 @@ func (s *Service) expandReturn(ctx context.Context, to covey.Address) (directory
 		}
 	}
 	if !r.ToOwner && !r.Sender.IsZero() {
-		if dir.Local(r.Sender.Domain) {
+		if delivers(dir, r.Sender.Domain) {
 			from, until := srs.Issued(to, s.cfg.Now())
 			if application, err := s.sendingApplication(ctx, 0, r.Sender, from); err != nil || len(application) > 0 {
 				return directory.Expansion{External: application}, err

@@ -52,11 +52,15 @@ type collapsedList struct {
 var errListChanged = covey.Errorf(covey.Unavailable, "a list changed while the message was being received")
 
 // RecipientFor is like Recipient for the next recipient of a transaction. The user is nil if the
-// sender has not logged in. Otherwise a full, migrating or unreachable account is accepted too.
+// sender has not logged in. Otherwise a full, migrating or unreachable account is accepted too, and
+// a pending domain is external.
 //
 // For a list, the result may have no Targets, and Deliver then looks them up. If there is no memory
 // to expand a list, the error is Unavailable.
 func (s *Service) RecipientFor(ctx context.Context, to covey.Address, user *directory.Account, earlier []Recipient) (Recipient, error) {
+	if err := s.cfg.Forward.checkActivated(to); user != nil && err != nil {
+		return Recipient{}, err
+	}
 	held := s.lists.lookupMemory.OnDemand(lookupBytes)
 	defer held.Release()
 	ctx = held.Attach(ctx)

@@ -322,6 +322,8 @@ func (s *Service) authorOf(ctx context.Context, e Envelope, v *inbound.Verdict, 
 	}
 	if owners, _ := s.cfg.Forward.Directory.Owners(ctx, from[0]); len(owners) == 1 {
 		a.account = owners[0].ID
+	} else {
+		a.account = s.cfg.Forward.pendingAuthor(from[0])
 	}
 	return a, nil
 }

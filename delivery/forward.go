@@ -210,6 +210,9 @@ func (f *forwarder) problem(to directory.Forward) error {
 	if !f.s.cfg.Outgoing.Supported() {
 		return errOutboundDisabled
 	}
+	if err := f.s.cfg.Forward.checkActivated(to.Via); err != nil { // or whoever signs up would have a relay
+		return err
+	}
 	claimed := f.claimed
 	if f.trust == storage.SenderLoggedIn { // the forward keeps its envelope sender; see ForwardSender
 		claimed = nil

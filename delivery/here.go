@@ -150,6 +150,9 @@ func (s *Service) expandQueued(ctx context.Context, a storage.Addressee, accepte
 		return Recipient{}, err
 	}
 	if a.Forward.Resolution == nil {
+		if err := s.cfg.Forward.checkActivated(to); err != nil { // the retry goes to its MX
+			return Recipient{}, err
+		}
 		return s.expandAt(ctx, to, accepted)
 	}
 	members, err := s.resolved(ctx, a.Forward.Resolution)

@@ -71,8 +71,10 @@ func (p *journalPlan) addSender(domain string) {
 // addRecipient lists an address for its own domain and the sender's, and each member for its own domain.
 func (p *journalPlan) addRecipient(r *Recipient) {
 	addressed := p.senders
-	if j := p.entry(r.Address.Domain); j != nil && !slices.Contains(addressed, j) {
-		addressed = append(slices.Clip(addressed), j)
+	if r.externalDomain == "" { // a pending domain can have a journal, which must not get the mail for its MX
+		if j := p.entry(r.Address.Domain); j != nil && !slices.Contains(addressed, j) {
+			addressed = append(slices.Clip(addressed), j)
+		}
 	}
 	for _, j := range addressed {
 		j.Recipients = append(j.Recipients, storage.JournalRecipient{Address: r.Address.String()})
@@ -188,7 +190,12 @@ func journalOfCommand(cfg *Config, from string, cmd *storage.Deliver, own *messa
 			p.addSender(a.Domain)
 		}
 		for _, to := range cmd.Outgoing.Recipients {
-			p.addAddress(to.Address)
+			r := Recipient{}
+			r.Address, _ = covey.ParseSender(to.Address) // it has just been formatted
+			if cfg.Forward.isPending(to.Domain) && to.Forward.Member == 0 && to.Forward.Resolution == nil {
+				r.externalDomain = to.Domain
+			}
+			p.addRecipient(&r)
 		}
 	}
 	for _, to := range cmd.Recipients {

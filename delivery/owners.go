@@ -107,6 +107,9 @@ func (s *Service) membersAt(ctx context.Context, to covey.Address, when storage.
 	if unknown != nil && !errors.Is(unknown, covey.NotFound) && !errors.Is(unknown, covey.Denied) {
 		return x, unknown
 	}
+	if (directory.Hosting{Directory: dir}).Activated(to.Domain).After(when.To) { // it was meant for none of the accounts of that time
+		return x, unknown
+	}
 	// Mail that was queued for a remote domain follows that domain into this cluster. An address from
 	// SQL or LDAP always means its current owner.
 	if !dir.DomainCreated(to.Domain).After(when.To) {
@@ -227,9 +230,7 @@ func (s *Service) senderAccount(e Envelope, trust storage.SenderTrust) covey.Acc
 	case e.Submission != nil:
 		return e.Submission.Account.ID
 	default:
-		if list, _ := s.cfg.Forward.Directory.Known(e.From); len(list) == 1 {
-			return list[0].ID
-		}
+		return senderID(s.cfg.Forward.Directory, e.From)
 	}
 	return 0
 }

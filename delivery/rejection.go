@@ -61,13 +61,16 @@ func (s *Service) AdmitRejection(ctx context.Context, r *Rejection) error {
 	if _, err := dir.ActiveSender(ctx, r.Account); err != nil {
 		return err
 	}
+	if err := s.cfg.Forward.checkActivated(r.Recipient); err != nil { // the notice would be sent in that domain's name
+		return err
+	}
 	if s.isList(r.Recipient) {
 		return covey.Errorf(covey.Denied, "%s is a list", r.Recipient)
 	}
 	switch {
 	case r.SenderAccount != 0:
 		return nil
-	case dir.Local(r.Sender.Domain):
+	case delivers(dir, r.Sender.Domain):
 		list, err := dir.Owners(ctx, r.Sender)
 		if err == nil && len(list) != 1 {
 			err = covey.Errorf(covey.Denied, "%s is not the address of one account", r.Sender)

@@ -88,7 +88,7 @@ func (s *Service) ReportForward(ctx context.Context, shard covey.ShardID, to cov
 	if f.Sender == storage.SenderLoggedIn {
 		f.SenderAccount = cmp.Or(f.SenderAccount, m.Account)
 	}
-	if f.SenderAccount != 0 || s.cfg.Forward.Directory.Local(to.Domain) {
+	if f.SenderAccount != 0 || delivers(s.cfg.Forward.Directory, to.Domain) {
 		switch application, err := s.sendingApplication(ctx, f.SenderAccount, to, m.Time); {
 		case err != nil:
 			return err

@@ -56,14 +56,14 @@ func (d Redirector) Addressee(ctx context.Context, r Redirect) (storage.Addresse
 	}
 	if report.Decision.SenderVerified {
 		f.Sender = storage.SenderVerified
-		if list, _ := d.Directory.Known(r.Sender); len(list) == 1 && feature.AccountReferences.On(d.Directory.Level()) {
-			f.SenderAccount = list[0].ID
+		if feature.AccountReferences.On(d.Directory.Level()) {
+			f.SenderAccount = senderID(d.Directory, r.Sender)
 		}
 	}
 	f.Fields = signingFields(r.Prefix)
 	var claimed []string
 	switch {
-	case d.Directory.Local(r.To.Domain):
+	case delivers(d.Directory, r.To.Domain):
 		f.Fields, err = verdictFields(r.Prefix), d.checkLocal(ctx, &r)
 		f.Resolution = d.resolution(ctx, r.To)
 	case !d.Outbound():

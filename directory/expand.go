@@ -95,7 +95,7 @@ func (s *Service) ExternalForwards(id covey.AccountID) (list []Forward, err erro
 	}
 	f, err := s.state.forwarding(*a)
 	for _, to := range f.To {
-		if !s.Local(to.Domain) {
+		if !(Hosting{s}).Delivers(to.Domain) {
 			list = append(list, Forward{To: to, Via: a.Address, Account: id, NoCopy: !f.KeepCopy, ChosenBy: f.chosenBy(id)})
 		}
 	}
@@ -128,7 +128,8 @@ func (r *resolver) account(a Account, depth int) error {
 	r.branched = r.branched || len(f.To) > 1
 	before, external := r.reached, false
 	for _, to := range f.To {
-		if _, local := r.state.domain(r.state.canonicalDomain(to.Domain)); local {
+		_, local := r.state.domain(r.state.canonicalDomain(to.Domain))
+		if local && !(pendingRule{r.state}).followsMX(a.Address.Domain, to) {
 			r.localForward = true
 			r.via = a.Address
 			if err := r.route(r.state.canonical(to), depth+1); err != nil {
@@ -199,6 +200,8 @@ func (r *resolver) alias(addr covey.Address, a aliasData, depth int) error {
 		case isEveryone(addr, key) && a.origin == FromCovey:
 			r.branched = true
 			err = r.everyone(addr.Domain, a.except, depth+1)
+		case pendingRule{r.state}.followsMX(addr.Domain, key): // even if it was stored as a local target
+			err = r.addExternal(Forward{To: t, Via: via})
 		case local:
 			r.via = via
 			err = r.aliasTarget(key, depth+1)

@@ -215,7 +215,7 @@ func (s *Service) checkForward(ctx context.Context, a Account, to covey.Address)
 	if err := checkAddress(to, false); err != nil {
 		return err
 	}
-	if !s.Local(to.Domain) {
+	if !s.Local(to.Domain) || (pendingRule{s.state}).followsMX(a.Address.Domain, to) {
 		if err := checkExternal(to); err != nil {
 			return forwardError(covey.Invalid, "%v", err)
 		}
@@ -271,7 +271,7 @@ func (s *State) forwarding(a Account) (Forwarding, error) {
 	_, possible := s.forwarders[a.ID]
 	forbidden := possible && s.texts[noUserForwardingText] != ""
 	s.viewMu.Unlock()
-	if !possible {
+	if !possible || (pendingRule{s}).isPending(a.Address.Domain) {
 		return Forwarding{}, nil
 	}
 	c, err := s.credentials(a.Address)

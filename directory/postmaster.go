@@ -16,7 +16,7 @@ func (s *Service) Postmaster(ctx context.Context, domain string) (Account, error
 	named, exists, err := s.state.destination(s.state.postmasterReference())
 	if err != nil {
 		return Account{}, err
-	} else if !exists {
+	} else if !exists || (pendingRule{s.state}).followsMX(s.DomainName(domain), named) {
 		named = covey.Address{}
 	}
 	for _, to := range []covey.Address{{Local: postmaster, Domain: domain}, named} {

@@ -67,11 +67,15 @@ func (s *Service) Known(to covey.Address) ([]Account, error) {
 
 // Owners returns the accounts that may send from an address. These are the accounts that would
 // receive its mail, minus those whose Policy forbids sending. Forwarding does not count, nor do
-// lists and restricted aliases. An address that reaches more than 100 accounts has no owners.
+// lists and restricted aliases. An address that reaches more than 100 accounts has no owners, and
+// neither has one in a pending domain.
 //
-// Unlike Resolve, Owners does not call
-// Confirm, and does not fail if the external source returns ErrReplaced for an alias target.
+// Unlike Resolve, Owners does not call Confirm, and
+// does not fail if the external source returns ErrReplaced for an alias target.
 func (s *Service) Owners(ctx context.Context, from covey.Address) ([]Account, error) {
+	if (Hosting{s}).Pending(from.Domain) { // its aliases can lead to accounts that may send
+		return nil, covey.Errorf(covey.NotFound, "%s has no owners: its domain has not been activated", from)
+	}
 	x, err := s.expand(resolver{mode: findOwners, refresh: func(addr covey.Address) error {
 		err := s.refresh(ctx, addr)
 		if errors.Is(err, ErrReplaced) { // treat it like any other source error
@@ -341,7 +345,7 @@ func errTooManyAccounts(limit int) error {
 // namedPostmaster expands Settings.Postmaster, and reports whether that reaches anyone.
 func (r *resolver) namedPostmaster(depth int) (found bool, err error) {
 	to, ok, err := r.state.destination(r.state.postmasterReference())
-	if !ok || to.IsZero() {
+	if !ok || to.IsZero() || (pendingRule{r.state}).followsMX(r.asked.Domain, to) {
 		return false, err
 	}
 	before := r.reached

@@ -77,7 +77,7 @@ func (h Hosting) CheckSending(domain string) error {
 // depend on the size of the domain. The result is a rejection, or nil.
 func (st domainStore) changeOptions(name string, changes option.Set) (any, error) {
 	d := st.s.domains[name]
-	updated := d.options.With(changes)
+	updated := d.withOptions(changes)
 	suspended := updated[option.Suspended].Text == option.On
 	toggles := suspended != d.suspended() && feature.Suspension.On(st.s.meta.level)
 	if toggles && !suspended {

@@ -91,9 +91,11 @@ func (s *Server) checkHasDomains() error {
 
 // checkLocal returns nil for a local domain and NotFound for any other. If this node has no
 // domains, it first confirms that its copy of the account directory is current, and returns
-// Unavailable if it cannot.
+// Unavailable if it cannot. A pending domain is not local, because the MTA uses the same maps for
+// its own users' mail.
 func (s *Server) checkLocal(ctx context.Context, domain string) error {
-	if s.cfg.Directory.Local(domain) {
+	hosting := directory.Hosting{Directory: s.cfg.Directory}
+	if hosting.Delivers(domain) {
 		return nil
 	}
 	if s.checkHasDomains() != nil {
@@ -101,7 +103,7 @@ func (s *Server) checkLocal(ctx context.Context, domain string) error {
 			return err
 		}
 	}
-	if s.cfg.Directory.Local(domain) { // it may have been added during Confirm
+	if hosting.Delivers(domain) { // it may have been added during Confirm
 		return nil
 	}
 	return covey.Errorf(covey.NotFound, "domain %s is not local", domain)

@@ -61,6 +61,7 @@ func (n *Node) newOutbound() error {
 	}
 	n.policies = mtasts.New(mtasts.Config{Resolver: resolver, Allow: allow, Logger: n.cfg.Logger})
 	n.loadPolicies()
+	hosting := directory.Hosting{Directory: e.directory}
 	m := outbound.NewMetrics()
 	n.registerCharted(m.Collectors()...)
 	n.outbound = outbound.New(outbound.Config{
@@ -68,8 +69,9 @@ func (n *Node) newOutbound() error {
 		Senders: n.senders, Nodes: e.directory.Ever, Leaving: n.nodeIs(directory.Draining), Removed: n.nodeIs(directory.Removed), Dead: n.deadSince,
 		Mail: n.outgoingMail, Report: n.delivery.Report, Forwarder: n.delivery, Hold: n.outboundHold, Withdraw: n.newScheduleCheck().WithdrawUnauthorized,
 		Stop:     scheduled.Guard{Directory: e.directory, Shards: e.shards, Mailboxes: e.mailboxes, Logger: n.cfg.Logger.With("component", "outbound")}.Stop,
-		SendHold: e.directory.SendHold, Results: n.sendLimits.NoteResults, Suspension: directory.Hosting{Directory: e.directory}.Suspension,
-		Signer: n.keys.Signer, AwaitKey: n.awaitKey, DomainCreated: e.directory.DomainCreated, Local: e.directory.Local, Deliver: n.delivery.DeliverHere,
+		SendHold: e.directory.SendHold, Results: n.sendLimits.NoteResults, Suspension: hosting.Suspension,
+		Signer: n.keys.Signer, AwaitKey: n.awaitKey, DomainCreated: e.directory.DomainCreated, Deliver: n.delivery.DeliverHere,
+		Local: hosting.Delivers, PendingSince: hosting.PendingSince, Hostnames: n.hostnames,
 		Archiver: delivery.Archiver{Service: n.delivery}, DelayWarning: directory.MailSettings{Directory: e.directory}.DelayWarning,
 		Routes: &outbound.RouteConfig{
 			Table: e.directory.Routes, Account: e.directory.ByID, AliasOf: e.directory.AliasOf, Password: n.keys.OpenRoutePassword, HostsFile: lookupHostsFile,

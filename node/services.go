@@ -198,7 +198,7 @@ func (n *Node) verdicts() bool { return feature.SpamFilter.On(n.engine.directory
 func (n *Node) newReplier() {
 	e := &n.engine
 	n.replier = filter.NewReplier(filter.ReplierConfig{
-		Local: e.shards.Local, Mailboxes: e.mailboxes, Directory: e.directory, Send: n.delivery.Answer, Hostname: n.cfg.Node.Hostname, Logger: n.cfg.Logger,
+		Local: e.shards.Local, Mailboxes: e.mailboxes, Directory: activeDomains{e.directory}, Send: n.delivery.Answer, Hostname: n.cfg.Node.Hostname, Logger: n.cfg.Logger,
 		Sender: e.directory.ActiveSender, NotifyRejection: n.delivery.NotifyRejection, Left: e.directory.LeavingReplyApplies,
 		Language: func(ctx context.Context, a directory.Account) *i18n.Language {
 			return account.NoticeLanguage(ctx, e.directory, e.mailboxes, a)
@@ -206,4 +206,13 @@ func (n *Node) newReplier() {
 		Concurrent: true,
 	})
 	n.metrics.MustRegister(n.replier.Collectors()...)
+}
+
+// activeDomains is a directory in which pending domains are not local. Replies to their addresses thus
+// follow the MX, and none is sent from them.
+type activeDomains struct{ *directory.Service }
+
+// Local implements filter.Directory.
+func (d activeDomains) Local(domain string) bool {
+	return directory.Hosting{Directory: d.Service}.Delivers(domain)
 }

@@ -112,7 +112,7 @@ func (s *Service) reportGroup(t *leaderTerm, m *storage.OutgoingMessage) error {
 			entries = append(entries, reportRecipient(r, report.Failed))
 		case r.State != storage.Relayed:
 			continue
-		case s.cfg.Local(r.Domain):
+		case s.cfg.Local(r.Domain), s.cfg.localRouteOf(m, &r) != "":
 			entries = append(entries, reportRecipient(r, report.Delivered))
 		default:
 			entries = append(entries, reportRecipient(r, report.Relayed))

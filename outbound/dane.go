@@ -23,7 +23,7 @@ func (h mailHost) authenticatedByDANE() bool { return h.dane != nil && len(h.dan
 // mailHosts returns a domain's MX hosts, at least one, or an error. It omits those whose TLSA lookup
 // fails.
 func (c *Config) mailHosts(ctx context.Context, domain string) (list []mailHost, err error) {
-	route, err := c.Resolver.Route(ctx, domain)
+	route, err := c.route(ctx, domain)
 	if err != nil {
 		return nil, err
 	}

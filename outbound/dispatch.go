@@ -70,6 +70,7 @@ type leaderTerm struct {
 	lastPass      time.Time // on the wall clock
 	offered       offers
 	rerouting     rerouting
+	activations   activationWatch
 	refill        *time.Timer // starts a pass when a short pause ends; nil until needed
 
 	reopen  atomic.Bool // the next pass must end all pauses and clear t.offered
@@ -106,6 +107,7 @@ func (d *dispatcher) lead(id covey.ShardID, term uint64) {
 		t.ctx, t.cancel = context.WithCancel(context.Background())
 		routes := d.cfg.routes()
 		t.rerouting = rerouting{from: routes, to: routes}
+		t.activations = activationWatch{cfg: d.cfg, domains: make(map[string]bool)}
 		d.led[id] = t
 	}
 }

@@ -136,7 +136,7 @@ func (c *Config) signer(ctx context.Context, j *job, summary *message.Summary) (
 	if domain := submitter.RelayDomain(j.Message.Key); domain != "" { // From may be in another customer's domain
 		return c.awaitSigner(ctx, j, []covey.Address{{Domain: domain}})
 	}
-	if _, domain, _ := strings.Cut(j.Message.Key, "@"); c.maySign(domain, &j.Message) {
+	if _, domain, _ := strings.Cut(j.Message.Key, "@"); c.mayUseKey(domain, &j.Message) {
 		if key, err := c.openKey(j.Message.Key); err != nil || key != nil {
 			return key, err
 		}
@@ -173,7 +173,7 @@ func (c *Config) awaitSigner(ctx context.Context, j *job, candidates []covey.Add
 	wait, cancel := context.WithTimeout(ctx, max(keyTimeout-age, minKeyWait))
 	defer cancel()
 	for _, a := range candidates {
-		if !c.maySign(a.Domain, m) {
+		if !c.mayUseKey(a.Domain, m) {
 			c.Logger.Warn("the domain was added after the message was queued, so its DKIM key is not used", "delivery", m.ID.String(), "domain", a.Domain)
 			continue
 		}

@@ -80,6 +80,11 @@ type Config struct {
 	Local   func(domain string) bool
 	Deliver func(ctx context.Context, id covey.ShardID, m *storage.OutgoingMessage) []error
 
+	// PendingSince reports whether a domain is hosted here but not activated, and since when. Local must
+	// be false for such a domain. Hostnames returns the names of all nodes. Both may be nil.
+	PendingSince func(domain string) (since time.Time, pending bool)
+	Hostnames    func() []string
+
 	// Report delivers a delivery status notification to the sender of a message.
 	Report func(ctx context.Context, id covey.ShardID, to covey.Address, text []byte, subject storage.Report) error
 

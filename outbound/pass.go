@@ -116,10 +116,12 @@ func (t *leaderTerm) updateTimetable(shard storage.Reader, now time.Time) (arriv
 	t.listing.needed = t.listing.needed || !complete || err != nil
 	for domain, due := range changed {
 		t.timetable.wake(domain, due)
+		t.activations.note(domain)
 	}
 	for i := range arrived {
 		for _, to := range arrived[i].Recipients {
 			t.timetable.wake(to.Domain, now.Add(recheckDelay)) // in case it is never claimed
+			t.activations.note(to.Domain)
 		}
 	}
 	if err != nil || t.listing == (listing{}) {
@@ -134,6 +136,7 @@ func (t *leaderTerm) updateTimetable(shard storage.Reader, now time.Time) (arriv
 	}
 	for _, dest := range list {
 		t.timetable.wake(dest.Domain, dest.Due)
+		t.activations.note(dest.Domain)
 		t.listing.after = dest.Domain
 	}
 	if len(list) < domainBatch {

@@ -192,7 +192,7 @@ func (s *Service) chooseSenders(t *leaderTerm, due []dueMail) map[covey.NodeID][
 		senders := s.cfg.staying(nodes)
 		for _, mail := range due {
 			candidates := senders
-			if s.cfg.Local(mail.domain) { // this node has the message and delivers it locally
+			if s.cfg.Local(mail.domain) || mail.route.isLocal() { // this node has the message and delivers it locally
 				candidates = self
 			}
 			if len(candidates) == 0 {

@@ -14,19 +14,24 @@ import (
 // rerouteBatch is the number of recipients that one pass checks after a change of routes.
 const rerouteBatch = 200
 
-// A rerouting is a scan of a shard's queue after the route table has changed from one to another. If the
-// leader changes meanwhile, the remaining mail takes its new route at its next retry.
+// A rerouting is a scan of a shard's queue after the route table has changed from one to another, or
+// domains have been activated. If the leader changes meanwhile, the remaining mail takes its new route at
+// its next retry.
 type rerouting struct {
-	from, to *routing.Table // equal if there is no scan
-	cursor   uint64
+	from, to  *routing.Table
+	activated []string
+	cursor    uint64
 }
+
+func (r *rerouting) isIdle() bool { return r.from == r.to && len(r.activated) == 0 }
 
 // reroute makes deferred mail due if its route has changed, and reports whether it must be called again.
 func (d *dispatcher) reroute(t *leaderTerm, shard storage.Reader) (more bool, _ error) {
 	scan := &t.rerouting
-	if scan.from == scan.to {
+	if scan.isIdle() {
 		scan.to = d.cfg.routes()
-		if scan.from == scan.to {
+		scan.activated = t.activations.take(d.cfg.Now())
+		if scan.isIdle() {
 			return false, nil
 		}
 		t.resetTimetable(d.cfg.Now())
@@ -63,7 +68,7 @@ func (d *dispatcher) reroute(t *leaderTerm, shard storage.Reader) (more bool, _ 
 
 func (r *rerouting) affects(cfg *Config, m *storage.OutgoingMessage, to storage.OutgoingRecipient) bool {
 	if !to.IsJournal() {
-		return cfg.routeOf(r.from, m, &to) != cfg.routeOf(r.to, m, &to)
+		return slices.Contains(r.activated, to.Domain) || cfg.routeOf(r.from, m, &to) != cfg.routeOf(r.to, m, &to)
 	}
 	before, _ := r.from.Get(routing.Journal, to.Forward.Journal.Domain)
 	after, _ := r.to.Get(routing.Journal, to.Forward.Journal.Domain)

@@ -48,7 +48,7 @@ func (k routeKey) isApplication() bool {
 }
 
 // isInbound reports whether the route is for recipients in a local domain.
-func (k routeKey) isInbound() bool { return k.isSplit() || k.isApplication() }
+func (k routeKey) isInbound() bool { return k.isSplit() || k.isApplication() || k.isLocal() }
 
 // name returns the name of the route.
 func (k routeKey) name() string { return string(k[:max(0, strings.LastIndexByte(string(k), ' '))]) }
@@ -73,6 +73,7 @@ func (c *Config) routes() *routing.Table {
 func (c *Config) routeOf(table *routing.Table, m *storage.OutgoingMessage, to *storage.OutgoingRecipient) routeKey {
 	var route routing.Route
 	var found bool
+	local := c.localRouteOf(m, to)
 	switch {
 	case len(table.All()) == 0:
 	case to.ForApplication():
@@ -82,11 +83,11 @@ func (c *Config) routeOf(table *routing.Table, m *storage.OutgoingMessage, to *s
 		if a, err := c.Routes.Account(context.Background(), to.Forward.Member); err == nil && a.OnOldServer {
 			route, found = table.ForDomain(routing.Split, a.Address.Domain)
 		}
-	case !staysLocal(*to) && !c.Local(to.Domain):
+	case local == "" && !c.staysHere(m, to) && !c.Local(to.Domain):
 		route, found = table.Outbound(c.senderDomain(table, m, to), to.Domain)
 	}
 	if !found {
-		return ""
+		return local
 	}
 	return keyOf(route)
 }
@@ -136,7 +137,8 @@ func (c *Config) byRouteAndLane(due []dueMail) (split []dueMail) {
 // add adds a recipient. Each copy for an inbound route becomes a job of its own, so that its route is checked
 // just before its transaction, and a crash does not repeat the transactions of a whole list.
 func (d *dueMail) add(m storage.OutgoingMessage, to storage.OutgoingRecipient) {
-	if len(d.messages) == 0 || d.route.isInbound() || d.messages[len(d.messages)-1].Number != m.Number {
+	ownJob := d.route.isSplit() || d.route.isApplication()
+	if len(d.messages) == 0 || ownJob || d.messages[len(d.messages)-1].Number != m.Number {
 		m.Recipients = nil
 		d.messages = append(d.messages, m)
 	}
@@ -148,7 +150,7 @@ func (d *dueMail) add(m storage.OutgoingMessage, to storage.OutgoingRecipient) {
 // sharesQueue reports whether a site's mail may be queued under the same domains as that of other
 // sites. While it is paused, its mail must be deferred, or that would stand before theirs.
 func (c *Config) sharesQueue(site string) bool {
-	return isRouteKey(site) || c.routes().Has(routing.Sender)
+	return isRouteKey(site) || c.routes().Has(routing.Sender) || c.isPending(site)
 }
 
 // stillRouted reports whether the route that the shard's leader chose applies to all of a job.

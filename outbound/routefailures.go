@@ -31,7 +31,7 @@ func (f routeFailures) add(cfg *Config, m *storage.OutgoingMessage) {
 			report := storage.OutgoingRecipient{Addressee: storage.Addressee{Domain: journal.Archive.Domain}}
 			key = cfg.routeOf(cfg.routes(), new(storage.OutgoingMessage), &report)
 		}
-		if key != "" {
+		if key != "" && !key.isLocal() {
 			f[key.name()] = to.Reply
 		} else if to.ForApplication() {
 			f[routing.RemovedApplication+to.Domain] = to.Reply

@@ -275,7 +275,7 @@ func (s *sender) retryDelay(m *storage.OutgoingMessage, to storage.OutgoingRecip
 		return min(backoff(to.Tries), memberRetryDelay)
 	case (to.Forward.Member != 0 || to.Awaits() != 0 || to.ForApplication() || to.Reply == mailboxFullReply) && to.Tries > quickMemberRetries:
 		return memberRetryDelay
-	case s.cfg.Local(to.Domain):
+	case s.cfg.Local(to.Domain), staysLocal(to) && s.cfg.localRouteOf(m, &to) != "":
 		return min(time.Duration(to.Tries)*5*time.Second, time.Minute)
 	}
 	return backoff(scheduledTries(m, to.Tries, now))

@@ -13,6 +13,7 @@ import (
 // fields.
 type site struct {
 	key        string
+	local      bool // the result of Config.Local when it was created
 	turns      int  // workers that are sending its mail
 	open       int  // connections
 	preferIPv4 bool // our IPv6 address was rejected, but IPv4 worked
@@ -65,8 +66,9 @@ func (c *Config) siteKey(domain string) string {
 // site that has jobs, there are two for a while, and each learns of failures by itself.
 func (s *sender) findSiteLocked(key string) *site {
 	st, ok := s.sites.Load(key)
-	if !ok {
-		st = &site{key: key}
+	local := s.cfg.Local(key)
+	if !ok || st.local != local { // after an activation, the failures of the MX no longer matter
+		st = &site{key: key, local: local}
 		s.sites.Store(key, st)
 	}
 	return st

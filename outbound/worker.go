@@ -79,6 +79,9 @@ func (w *worker) send(j job) []storage.AttemptResult {
 	if !s.cfg.stillRouted(&j) {
 		return s.failAll(j, to, routeChanged)
 	}
+	if j.Route.isLocal() {
+		return s.deliver(s.sending, j)
+	}
 	if held, _ := s.cfg.Hold(); held && j.Route.isInbound() { // if it stayed due, it would delay the domain's local mail
 		j.Message.Expires = time.Time{}
 		return s.failAll(j, to, failure{text: onHold.text})
@@ -96,8 +99,17 @@ func (w *worker) send(j job) []storage.AttemptResult {
 		return w.sendAll(j)
 	}
 	local, remote := j, j
-	local.Message.Recipients = slices.DeleteFunc(slices.Clone(to), func(r storage.OutgoingRecipient) bool { return !staysLocal(r) })
-	remote.Message.Recipients = slices.DeleteFunc(slices.Clone(to), staysLocal)
+	local.Message.Recipients, remote.Message.Recipients = nil, nil
+	for _, r := range to {
+		if s.cfg.staysHere(&j.Message, &r) {
+			local.Message.Recipients = append(local.Message.Recipients, r)
+		} else {
+			remote.Message.Recipients = append(remote.Message.Recipients, r)
+		}
+	}
+	if len(local.Message.Recipients) == 0 {
+		return w.sendAll(j)
+	}
 	return append(s.deliver(s.sending, local), w.sendAll(remote)...)
 }
 

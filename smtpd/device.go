@@ -43,7 +43,8 @@ func (s *session) identifyDevice() *smtp.SMTPError {
 		return s.refuseSender(mailArgs{}, err)
 	}
 	dir := srv.svc.Routes
-	s.device = &device{unattended.Rules{Account: c.Account, MaySendAs: dir.MaySendAs, Local: dir.Local, Hostnames: []string{srv.cfg.Hostname}}, route}
+	delivers := directory.Hosting{Directory: dir}.Delivers
+	s.device = &device{unattended.Rules{Account: c.Account, MaySendAs: dir.MaySendAs, Local: delivers, Hostnames: []string{srv.cfg.Hostname}}, route}
 	s.user = &s.device.Account
 	s.device.AnySender, err = s.allowsAnySender()
 	if err != nil {
@@ -84,6 +85,10 @@ func (d *device) qualify(arg string) string {
 
 // resolve adds a recipient to the transaction, and returns its index.
 func (s *session) resolve(ctx context.Context, to covey.Address) (int, error) {
+	to = s.c.srv.nodePostmaster(to)
+	if err := s.checkPending(to); err != nil {
+		return 0, err
+	}
 	if s.device == nil {
 		return s.tx.rcpts.Add(ctx, to)
 	}

@@ -70,7 +70,7 @@ func (p *peekReader) begin(data io.Reader) (header []byte, err error) {
 
 // fromLocal reports whether a From field contains a local address, even if only in the display
 // name.
-func (s *session) fromLocal(header []byte) bool {
+func fromLocal(header []byte, isLocal func(domain string) bool) bool {
 	for inFrom := false; len(header) > 0; {
 		line, rest, _ := bytes.Cut(header, []byte("\r\n"))
 		header = rest
@@ -81,7 +81,7 @@ func (s *session) fromLocal(header []byte) bool {
 			name, _, ok := bytes.Cut(line, []byte(":"))
 			inFrom = ok && bytes.EqualFold(bytes.TrimSpace(name), []byte("From"))
 		}
-		if inFrom && s.hasLocalDomain(line) {
+		if inFrom && hasLocalDomain(line, isLocal) {
 			return true
 		}
 	}
@@ -89,7 +89,7 @@ func (s *session) fromLocal(header []byte) bool {
 }
 
 // hasLocalDomain reports whether line contains @ followed by a local domain.
-func (s *session) hasLocalDomain(line []byte) bool {
+func hasLocalDomain(line []byte, isLocal func(domain string) bool) bool {
 	for {
 		_, rest, ok := bytes.Cut(line, []byte("@"))
 		if !ok {
@@ -100,7 +100,7 @@ func (s *session) hasLocalDomain(line []byte) bool {
 		if end < 0 {
 			end = len(rest)
 		}
-		if domain := strings.TrimSuffix(string(rest[:end]), "."); domain != "" && s.c.srv.cfg.Local(domain) {
+		if domain := strings.TrimSuffix(string(rest[:end]), "."); domain != "" && isLocal(domain) {
 			return true
 		}
 	}

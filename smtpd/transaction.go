@@ -58,7 +58,7 @@ func (s *session) begin(m mailArgs) *smtp.SMTPError {
 	}
 	spoofed := s.checksSpoofing() && s.c.srv.cfg.Local(m.from.Domain)
 	route := s.clientRoute()
-	if spoofed && s.c.srv.cfg.Strangers == RefuseStrangers && (route == nil || route.Kind != routing.Split) {
+	if spoofed && s.c.srv.rejectsSenderDomain(m.from.Domain) && (route == nil || route.Kind != routing.Split) {
 		return replySpoofed
 	}
 	if m.hold.requested() && !s.c.srv.svc.Delivery.Holds() {
@@ -324,11 +324,11 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 		if err != nil {
 			return delivery.Receipt{}, err
 		}
-		s.tx.spoofed = s.tx.spoofed || s.checksSpoofing() && s.fromLocal(raw)
+		s.tx.spoofed = s.tx.spoofed || s.checksSpoofing() && fromLocal(raw, s.c.srv.cfg.Local)
 		if s.tx.route != nil {
 			s.checkRelayed(raw)
 		}
-		if s.tx.spoofed && s.c.srv.cfg.Strangers == RefuseStrangers {
+		if rejects := s.c.srv.rejectsSenderDomain; s.tx.spoofed && (rejects(s.tx.from.Domain) || fromLocal(raw, rejects)) {
 			return delivery.Receipt{}, replySpoofed
 		}
 		if s.tx.spoofed && s.tx.checks == nil { // otherwise the verdict has the mark

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/ldapuser"
 )
 
@@ -35,7 +36,7 @@ func (l *ldapSource) readForwarding(account *record, e ldapuser.Entry) {
 		case err != nil:
 			alias.self = true
 			account.notes = append(account.notes, fmt.Sprintf("mail is kept instead of being forwarded to %.80q: %v", item, err))
-		case to == account.Address || e.Has(to) && l.dir.Local(to.Domain):
+		case to == account.Address || e.Has(to) && directory.Hosting{Directory: l.dir}.Delivers(to.Domain):
 			alias.self = true
 		default:
 			alias.self = alias.self || skipReason(l.dir, to) != ""

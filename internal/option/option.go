@@ -31,6 +31,9 @@ const (
 
 	// SuspensionLifted is the Unix time at which Suspended was last removed. Only the directory sets it.
 	SuspensionLifted = "suspension_lifted"
+
+	// Activated is On, and changes whenever Pending is removed. Only the directory sets it.
+	Activated = "activated"
 )
 
 // On is the text of a switch that is turned on.

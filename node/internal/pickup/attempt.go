@@ -42,7 +42,8 @@ type attempt struct {
 
 func newAttempt(cfg *Config, f *file, account directory.Account) *attempt {
 	system, _ := os.Hostname() // programs qualify addresses with it
-	rules := unattended.Rules{Account: account, MaySendAs: cfg.Directory.MaySendAs, Local: cfg.Directory.Local, Hostnames: []string{cfg.Hostname, system}}
+	delivers := directory.Hosting{Directory: cfg.Directory}.Delivers
+	rules := unattended.Rules{Account: account, MaySendAs: cfg.Directory.MaySendAs, Local: delivers, Hostnames: []string{cfg.Hostname, system}}
 	return &attempt{cfg: cfg, file: f, rules: rules, failed: make([]error, len(f.Recipients))}
 }
 

@@ -1,0 +1,60 @@
+package outbound
+
+import (
+	"testing"
+	"time"
+
+	"github.com/covey-mail/covey/storage"
+)
+
+// pendingConfig has the domain firm.test, which is pending.
+func pendingConfig(created, since time.Time) *Config {
+	return &Config{
+		Local:         func(string) bool { return false },
+		DomainCreated: func(string) time.Time { return created },
+		PendingSince:  func(domain string) (time.Time, bool) { return since, domain == "firm.test" },
+	}
+}
+
+func TestWhichMailForAPendingDomainStaysHere(t *testing.T) {
+	since := time.Unix(1e9, 0)
+	cfg := pendingConfig(since.Add(-time.Hour), since)
+	resolved := storage.Forward{Resolution: &storage.Resolution{}}
+	member := storage.Forward{Via: "all@firm.test", Member: 7}
+	for name, tc := range map[string]struct {
+		forward storage.Forward
+		due     time.Time
+		want    bool
+	}{
+		"external":                {storage.Forward{}, time.Time{}, false},
+		"waiting member":          {member, since.Add(time.Hour), true},
+		"with a success report":   {resolved, time.Time{}, true},
+		"due while it was active": {resolved, since.Add(-time.Second), true},
+		"due in the same second":  {resolved, since.Add(time.Second / 2), true},
+		"due later":               {resolved, since.Add(time.Second), false},
+	} {
+		m := &storage.OutgoingMessage{Envelope: storage.Envelope{NotBefore: tc.due}}
+		to := &storage.OutgoingRecipient{Addressee: storage.Addressee{Domain: "firm.test", Forward: tc.forward}}
+		if got := cfg.routeOf(nil, m, to).isLocal(); got != tc.want {
+			t.Errorf("%s: got %t, want %t", name, got, tc.want)
+		}
+	}
+}
+
+func TestPendingDomainSignsOnlyMailFromWhenItWasActive(t *testing.T) {
+	since := time.Unix(1e9, 0)
+	earlier := since.Add(-time.Hour)
+	for name, tc := range map[string]struct {
+		created, queued time.Time
+		want            bool
+	}{
+		"queued while active":        {earlier, since.Add(-time.Second), true},
+		"queued while pending":       {earlier, since.Add(time.Second), false},
+		"queued before it was added": {earlier, earlier.Add(-time.Hour), false},
+		"never active":               {since, since.Add(-time.Second), false},
+	} {
+		if got := pendingConfig(tc.created, since).mayUseKey("firm.test", &storage.OutgoingMessage{Time: tc.queued}); got != tc.want {
+			t.Errorf("%s: got %t, want %t", name, got, tc.want)
+		}
+	}
+}

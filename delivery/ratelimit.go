@@ -130,7 +130,7 @@ func (s *Service) Refund(ctx context.Context, m *storage.OutgoingMessage) {
 	external, members := 0, 0
 	for _, r := range m.Recipients {
 		if to, err := covey.ParseSender(r.Address); err == nil {
-			if local, err := s.expand(ctx, to); errors.Is(err, covey.Denied) {
+			if local, err := s.expand(ctx, to); errors.Is(err, covey.Denied) || s.cfg.Forward.isPending(to.Domain) && r.Forward.Resolution == nil {
 				external++
 			} else if err == nil {
 				members += listMembers(local) + userForwards(local)

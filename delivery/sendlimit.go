@@ -84,7 +84,7 @@ func (g ForwardGuard) AdmitRedirect(ctx context.Context, r Redirect) error {
 		return nil
 	}
 	n := 1
-	if s.cfg.Forward.Directory.Local(r.To.Domain) {
+	if delivers(s.cfg.Forward.Directory, r.To.Domain) {
 		to, err := s.expand(ctx, r.To)
 		n = listMembers(to) + userForwards(to)
 		if err != nil || n == 0 {

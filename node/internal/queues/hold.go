@@ -47,7 +47,7 @@ func (s *Service) explainHold(desc *admin.Outgoing, m *storage.OutgoingMessage) 
 		return
 	}
 	for i := range desc.Recipients {
-		if r := &desc.Recipients[i]; r.State == "waiting" && !s.cfg.Directory.Local(r.Domain) {
+		if r := &desc.Recipients[i]; r.State == "waiting" && !s.delivers(r.Domain) {
 			r.State = "held"
 			r.Next = nil
 		}
@@ -67,7 +67,7 @@ func (s *Service) dropHeld(ctx context.Context, list []storage.OutgoingMessage) 
 				return false
 			}
 			byCluster := clusterHeld && s.leavesCluster(ctx, &rcpt)
-			return byCluster || slices.ContainsFunc(outbound.Holders(m, &rcpt, dir.Local), onHold)
+			return byCluster || slices.ContainsFunc(outbound.Holders(m, &rcpt, s.delivers), onHold)
 		})
 	}
 	return slices.DeleteFunc(list, func(m storage.OutgoingMessage) bool { return len(m.Recipients) == 0 })
@@ -76,7 +76,7 @@ func (s *Service) dropHeld(ctx context.Context, list []storage.OutgoingMessage) 
 // leavesCluster reports whether a recipient is external, or on the old server of a split domain.
 func (s *Service) leavesCluster(ctx context.Context, rcpt *storage.OutgoingRecipient) bool {
 	if rcpt.Forward.Member == 0 {
-		return !s.cfg.Directory.Local(rcpt.Domain)
+		return !s.delivers(rcpt.Domain)
 	}
 	a, err := s.cfg.Directory.ByID(ctx, rcpt.Forward.Member)
 	return err == nil && a.OnOldServer

@@ -23,8 +23,8 @@ func (s *Service) nameHolders(ctx context.Context, r *admin.OutgoingRequest, des
 		if !held && shown.Reply != fixedtext.AccountReleased {
 			continue
 		}
-		id := s.chooseHolder(outbound.Holders(m, rcpt, s.cfg.Directory.Local), former)
-		author := outbound.Author(m, rcpt, s.cfg.Directory.Local)
+		id := s.chooseHolder(outbound.Holders(m, rcpt, s.delivers), former)
+		author := outbound.Author(m, rcpt, s.delivers)
 		var holder string
 		switch {
 		case id == author:
@@ -70,4 +70,9 @@ func (s *Service) visibleName(ctx context.Context, r *admin.OutgoingRequest, id 
 		return ""
 	}
 	return name
+}
+
+// delivers is outbound.Config.Local: mail for a pending domain is outbound mail, to which holds apply.
+func (s *Service) delivers(domain string) bool {
+	return directory.Hosting{Directory: s.cfg.Directory}.Delivers(domain)
 }

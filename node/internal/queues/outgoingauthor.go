@@ -44,7 +44,7 @@ func (s *Service) selectsByAuthor(r *admin.OutgoingRequest, m *storage.OutgoingM
 	if r.Author == 0 && r.Change != admin.ReleaseOutgoing {
 		return true
 	}
-	holders := outbound.Holders(m, rcpt, s.cfg.Directory.Local)
+	holders := outbound.Holders(m, rcpt, s.delivers)
 	marked := rcpt.Held && rcpt.Reply == fixedtext.AccountHeld
 	switch {
 	case r.Author != 0 && !slices.Contains(holders, r.Author), r.OnlyAuthorHeld && !marked:
@@ -85,7 +85,7 @@ func changeReason(r *admin.OutgoingRequest, m *storage.OutgoingMessage) string {
 func (s *Service) explainAuthorHold(desc *admin.Outgoing, m *storage.OutgoingMessage) {
 	for i := range desc.Recipients {
 		r := &desc.Recipients[i]
-		for _, id := range outbound.Holders(m, &m.Recipients[i], s.cfg.Directory.Local) {
+		for _, id := range outbound.Holders(m, &m.Recipients[i], s.delivers) {
 			h := s.cfg.Directory.SendHold(id)
 			if h.Active() && r.State == "waiting" {
 				r.State = "held"

@@ -78,6 +78,7 @@ func (p *plan) planNewAccount(ctx context.Context, a *account) {
 	if err := p.checkPolicy(a); err != nil {
 		p.problems.Add(a.Secret.Line, "password_file: %v", err)
 	}
+	p.report(line, p.limits.AddAccount(a.addr.Domain, p.quotaOf(a)))
 	var notes []string
 	if !a.Secret.IsSet() {
 		notes = append(notes, "no password")
@@ -108,11 +109,14 @@ func (p *plan) checkPolicy(a *account) error {
 	return policy.Check(text, password.Owner{Address: a.addr, Name: a.Name.Value})
 }
 
+// quotaOf returns the quota that the file gives an account, or else the default for its domain.
 func (p *plan) quotaOf(a *account) int64 {
-	if a.Quota.Value == directory.DefaultQuota {
-		return *p.settings.Quota
+	if a.Quota.IsSet() && a.Quota.Value != directory.DefaultQuota {
+		return a.Quota.Value
 	}
-	return a.Quota.Value
+	quota, err := p.limits.DefaultQuota(a.addr.Domain, *p.settings.Quota)
+	p.report(a.Address.Line, err)
+	return quota
 }
 
 // planAccountOptions changes the quota and the status of an existing account.
@@ -121,6 +125,9 @@ func (p *plan) planAccountOptions(a *account) {
 		if a.current.Origin != directory.FromCovey {
 			p.skip(line, "%s comes from SQL or LDAP, so make this change there: %s", a.addr, detail)
 			return
+		}
+		if request.Quota != nil {
+			p.report(line, p.limits.SetQuota(a.current.Account, *request.Quota))
 		}
 		request.Address = a.addr.String()
 		addStep(p, a.change(setupfile.Set, line, detail), ops.UserSet, request)

@@ -125,6 +125,7 @@ func (p *plan) addAliasStep(ctx context.Context, a *alias, targets []covey.Addre
 			change.Detail += "; except " + abbreviate(except)
 		}
 		p.validate(ctx, change.Line, func(ctx context.Context) error { return p.Control.AddAlias(ctx, request) })
+		p.report(change.Line, p.limits.PutAlias(a.addr, targets))
 		addStep(p, change, ops.AliasAdd, request)
 		p.created[composed(a.addr)] = true
 		p.targets[a.addr] = targets
@@ -137,6 +138,7 @@ func (p *plan) addAliasStep(ctx context.Context, a *alias, targets []covey.Addre
 	change.Action = setupfile.Set
 	change.Detail = strings.Join(differences, "; ")
 	p.validate(ctx, change.Line, func(ctx context.Context) error { return p.Control.SetAlias(ctx, request) })
+	p.report(change.Line, p.limits.PutAlias(a.addr, targets))
 	addStep(p, change, ops.AliasSet, request)
 	p.targets[a.addr] = targets
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/autoconfig"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/admin/setupfile"
 	"github.com/covey-mail/covey/internal/dryrun"
@@ -36,7 +37,8 @@ type plan struct {
 	newDomains map[string]bool
 	created    map[covey.Address]bool            // accounts and aliases, in NFC
 	targets    map[covey.Address][]covey.Address // of the aliases that are created or changed
-	routes     []routing.Route                   // those that are created or changed
+	limits     *directory.PlanForecast
+	routes     []routing.Route // those that are created or changed
 }
 
 // A step is one admin operation.
@@ -57,6 +59,7 @@ func newPlan(ctx context.Context, a *Applier, r setupfile.Request, past *history
 		return nil, err
 	}
 	p.planDomains(ctx, doc.Domains)
+	p.forecastLimits(doc.Domains)
 	p.planLoginDomain(loginDomain)
 	for _, account := range doc.Accounts {
 		p.planAccount(ctx, account)

@@ -34,6 +34,11 @@ func (s *Service) checkUpdate(ctx context.Context, addr covey.Address, r admin.U
 		if u.secret, err = s.cfg.Logins.AllowedSecret(ctx, addr, r); err != nil {
 			return u, err
 		}
+		if r.Quota != nil { // it is changed before SetPassword can reject the secret
+			if err := s.cfg.Directory.SetPassword(dryrun.With(ctx), addr, u.secret); !errors.Is(err, dryrun.ErrValid) {
+				return u, err
+			}
+		}
 	}
 	if r.Forward != nil {
 		if err := s.cfg.Aliases.CheckForwarding(ctx, &c, r.Forward); err != nil {

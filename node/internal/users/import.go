@@ -200,7 +200,7 @@ func (im *userImport) addBare(ctx context.Context, bare []bareAccount) error {
 	for n, r := range results {
 		b := bare[n]
 		if r.Err != nil {
-			if _, err := im.s.cfg.Directory.Lookup(ctx, b.address); err == nil {
+			if _, err := im.s.cfg.Directory.Lookup(ctx, b.address); err == nil && !errors.Is(r.Err, covey.Limit) {
 				im.skip(b.index) // listed twice
 			} else {
 				im.fail(b.index, r.Err)

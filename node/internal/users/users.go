@@ -71,19 +71,8 @@ func (s *Service) UpdateUser(ctx context.Context, r admin.UserRequest) (admin.Us
 			return admin.User{}, err
 		}
 	}
-	if r.Password != nil || r.Hash != nil {
-		if err := s.setPassword(ctx, addr, u.secret); err != nil {
-			return admin.User{}, err
-		}
-	}
-	if r.Quota != nil || r.Disabled != nil {
-		quota := r.Quota
-		if quota != nil && *quota < 0 {
-			quota = new(int64(directory.DefaultQuota))
-		}
-		if err := s.cfg.Lifecycle.SetAccount(ctx, addr, quota, r.Disabled); err != nil {
-			return admin.User{}, err
-		}
+	if err := s.setLoginAndQuota(ctx, addr, r, u.secret); err != nil {
+		return admin.User{}, err
 	}
 	if r.Migrating != nil {
 		c, err := s.cfg.Directory.Credentials(ctx, addr) // also finds accounts that so far exist only in the account database
@@ -134,6 +123,30 @@ func (s *Service) UpdateUser(ctx context.Context, r admin.UserRequest) (admin.Us
 		}
 	}
 	return s.Details(ctx, r.Address)
+}
+
+// setLoginAndQuota changes the quota, the password and the status, as r specifies. The quota is first, because
+// the domain's plan may reject it. The status is last, so that an enabled account never has its old password.
+func (s *Service) setLoginAndQuota(ctx context.Context, addr covey.Address, r admin.UserRequest, secret string) error {
+	var quota *int64
+	if r.Quota != nil {
+		quota = new(max(*r.Quota, directory.DefaultQuota))
+	}
+	if r.Password != nil || r.Hash != nil {
+		if quota != nil {
+			if err := s.cfg.Lifecycle.SetAccount(ctx, addr, quota, nil); err != nil {
+				return err
+			}
+			quota = nil
+		}
+		if err := s.setPassword(ctx, addr, secret); err != nil {
+			return err
+		}
+	}
+	if quota == nil && r.Disabled == nil {
+		return nil
+	}
+	return s.cfg.Lifecycle.SetAccount(ctx, addr, quota, r.Disabled)
 }
 
 // setPassword changes a password and deletes the account's webmail sessions. They are tied to the

@@ -134,12 +134,12 @@ func (s *Service) Dropped(ctx context.Context, id covey.AccountID) error {
 }
 
 // SetAccount changes an account's quota and its disabled flag. A nil argument leaves that value
-// unchanged. DefaultQuota selects the cluster default.
+// unchanged. DefaultQuota selects the default for its domain.
 func (s *Service) SetAccount(ctx context.Context, addr covey.Address, quota *int64, disabled *bool) error {
 	if quota != nil && *quota < DefaultQuota {
 		return covey.Errorf(covey.Invalid, "quota %d is negative", *quota)
 	}
-	return s.submit(ctx, SetAccount{Address: speller{s.state}.accountToChange(addr), Quota: quota, Disabled: disabled})
+	return s.submit(ctx, SetAccount{Address: speller{s.state}.accountToChange(addr), Quota: quota, Disabled: disabled}.at(s.now(), s.Level()))
 }
 
 // SetPassword changes an account's password. secret is interpreted as in AddAccount.

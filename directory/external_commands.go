@@ -74,6 +74,9 @@ func (s *State) putAccount(current row, a NewAccount, d domain, template Account
 	if a.Quota != DefaultQuota {
 		updated.Quota = a.Quota
 	}
+	if err := (quotaUpdate{old.Account, updated.Quota, template.Created}).keepFormer(s); err != nil {
+		return result, err
+	}
 	result.Account = old.ID
 	return result, s.replaceAccount(old, updated)
 }

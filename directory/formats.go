@@ -264,6 +264,7 @@ var decoders = map[commandFormat]decoder{
 	{version21, typeSetLevel}:            decoderOf(readFinalizeUpgrade),
 	{version22, typeSetDomainOptions}:    decoderOf(readSetDomainOptions),
 	{version23, typeAddDomain}:           decoderOf(readAddDomainWithOptions),
+	{version23, typeSetAccount}:          decoderOf(readSetAccountAt),
 }
 
 // Encode returns the form in which c is replicated and logged.

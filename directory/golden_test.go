@@ -48,6 +48,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-finalize.golden":  finalizeSamples(),
 		"commands-option.golden":    optionSamples(),
 		"commands-hosting.golden":   hostingSamples(),
+		"commands-quota.golden":     quotaSamples(),
 		"commands-route.golden":     routeSamples(),
 		"commands-lmtp.golden":      applicationSamples(),
 		"commands-language.golden":  languageSamples(),

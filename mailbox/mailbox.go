@@ -99,6 +99,10 @@ type Config struct {
 	// permanent.
 	KeepDeleted func() time.Duration
 
+	// RetainLimit returns the storage.Retention.Limit of an account with a quota. If it is nil, the
+	// limit is the quota.
+	RetainLimit func(id covey.AccountID, quota int64) int64
+
 	// PurgingDrafts, if not nil, is called before a user's deletion removes drafts without retaining
 	// them. Only Account, Deleted and Message are set in the entries.
 	PurgingDrafts func(context.Context, covey.ShardID, []storage.Retained)

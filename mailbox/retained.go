@@ -22,7 +22,11 @@ func (a *Account) retention() storage.Retention {
 	if a.KeepDeleted() == 0 {
 		return storage.Retention{}
 	}
-	return storage.Retention{Time: a.s.cfg.Now(), Limit: a.quota}
+	limit := a.quota
+	if a.s.cfg.RetainLimit != nil {
+		limit = a.s.cfg.RetainLimit(a.id, a.quota)
+	}
+	return storage.Retention{Time: a.s.cfg.Now(), Limit: limit}
 }
 
 // Discard is like Remove, but the messages cannot be recovered. It is for messages that the user

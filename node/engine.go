@@ -198,6 +198,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 		Most: n.disk.maxAccountSize, Crowded: n.warnLargeAccount, Headings: n.threadingSupported, KeepDeleted: n.keepDeleted, PurgingDrafts: n.dropAutosaves,
 		Imports:       func() bool { return feature.Transfer.On(e.directory.Level()) },
 		KeepIdentical: func() bool { return feature.IdenticalMessages.On(e.directory.Level()) },
+		RetainLimit:   directory.DeletedMail{Directory: e.directory}.Limit,
 		Uploads:       mailbox.NewSequence(n.dataDir.ID, n.dataDir.Self.Boot),
 		Index: &mailbox.IndexConfig{
 			FS: n.dataDir.FS, Dir: n.dataDir.IndexPath, Shards: covey.ShardID(n.dataDir.Self.Shards), Grown: e.directory.Shards, Free: n.disk.spare,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/node/retention"
@@ -49,6 +50,7 @@ func (n *Node) newPurger() *retention.Purger {
 	p := retention.New(retention.Config{
 		Shards: e.shards, Directory: e.directory, Led: n.ledShards, Low: n.outOfSpace, Now: time.Now, Logger: n.cfg.Logger,
 		Journal: e.directory, Keep: e.directory.CopyUnfinished, Hostname: n.cfg.Node.Hostname,
+		Limit:         directory.DeletedMail{Directory: e.directory}.Limit,
 		SyncDirectory: func(ctx context.Context) error { return e.host.ReadIndex(ctx, covey.DirectoryShard) },
 		Step:          n.cfg.Limits.DiskReserve,
 		StepInterval:  2 * compactInterval, // a segment may need one pass for a checkpoint and one for its removal

@@ -11,6 +11,8 @@ import (
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/storage"
+	"github.com/covey-mail/covey/transfer"
 )
 
 func runIMAP(t *testing.T, n *Node, user string, commands ...string) {
@@ -157,14 +159,27 @@ func TestEarlyPurge(t *testing.T) {
 }
 
 // purgerPass waits for a pass of the purger on the leader of an account's shard. It gives the purger
-// a deleted message that exceeds the account's quota.
+// a deleted message that has expired.
 func purgerPass(t *testing.T, c *Cluster, n *Node, user string) {
 	t.Helper()
 	if err := n.Send(user, "probe"); err != nil {
 		t.Fatal(err)
 	}
-	runIMAP(t, n, user, "SELECT INBOX", `STORE 1 +FLAGS (\Deleted)`, "EXPUNGE")
-	MustRun(t, n, ops.UserSet, admin.UserRequest{Address: user, Quota: new(int64(1))})
+	socket := admin.NewClient(n.Config.Node.Data)
+	defer socket.Close()
+	client, u := transfer.NewClient(socket.Transfer), MustRun(t, n, ops.UserShow, admin.Name{Name: user})
+	listing, err := client.Folders(t.Context(), transfer.Account{ID: u.ID, Shard: u.Shard})
+	if err != nil {
+		t.Fatal(err)
+	}
+	inbox := slices.IndexFunc(listing.Folders, func(m storage.Mailbox) bool { return m.Name == storage.Inbox })
+	results, err := client.Apply(t.Context(), u.Shard, storage.Expunge{
+		Account: u.ID, Mailbox: listing.Folders[inbox].ID, UIDs: []storage.UIDRange{{First: 1, Last: 1}},
+		Retain: storage.Retention{Time: time.Now().AddDate(0, -1, 0)},
+	})
+	if err != nil || results[0].Err != nil {
+		t.Fatalf("deleting the probe: %+v, %v", results, err)
+	}
 	c.WaitFor("the purger has made a pass", func() bool {
 		return len(MustRun(t, n, ops.DeletedList, admin.DeletedRequest{Name: user}).Items) == 0
 	})

@@ -38,6 +38,10 @@ type Config struct {
 	// Keep reports whether a removed account must be kept even if a disk runs low. It may be nil.
 	Keep func(covey.AccountID) bool
 
+	// Limit returns how many bytes an account with a quota may retain, or 0 for no limit. If it is nil,
+	// the limit is the quota.
+	Limit func(id covey.AccountID, quota int64) int64
+
 	// SyncDirectory waits until Directory reflects every change committed before the call.
 	SyncDirectory func(context.Context) error
 
@@ -182,7 +186,7 @@ func (p *Purger) syncDirectory(ctx context.Context) error {
 const quotaChecks = 32
 
 // checkQuotas checks the next few accounts against their quotas. A deletion enforces the limit
-// itself, so this matters only if the quota was lowered or the deletion had too much to purge.
+// itself, so this matters only if the limit has fallen or the deletion had too much to purge.
 func (p *Purger) checkQuotas(ctx context.Context, id covey.ShardID, r storage.Reader) error {
 	accounts, err := r.RetainingAccounts(p.checked[id], pagesize.Of(quotaChecks))
 	if p.checked[id] = 0; len(accounts) == pagesize.Of(quotaChecks) {
@@ -196,21 +200,25 @@ func (p *Purger) checkQuotas(ctx context.Context, id covey.ShardID, r storage.Re
 	return err
 }
 
-// excess returns how many bytes an account retains beyond its quota. It is 0 if that is unknown, as
+// excess returns how many bytes an account retains beyond its limit. It is 0 if that is unknown, as
 // for a removed account.
 func (p *Purger) excess(ctx context.Context, r storage.Reader, id covey.AccountID) int64 {
 	a, err := p.cfg.Directory.ByID(ctx, id)
 	if err != nil || a.Quota <= 0 {
 		return 0
 	}
+	limit := a.Quota
+	if p.cfg.Limit != nil {
+		limit = p.cfg.Limit(id, a.Quota)
+	}
 	total, err := r.RetainedTotal(id)
-	if err != nil {
+	if err != nil || limit == 0 {
 		return 0
 	}
-	return total.Bytes - a.Quota
+	return total.Bytes - limit
 }
 
-// trim purges an account's oldest entries until the rest fit in its quota.
+// trim purges an account's oldest entries until the rest fit in its limit.
 func (p *Purger) trim(ctx context.Context, id covey.ShardID, r storage.Reader, a covey.AccountID) error {
 	if err := p.syncDirectory(ctx); err != nil {
 		return err

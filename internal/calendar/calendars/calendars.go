@@ -75,7 +75,7 @@ func (s *Service) storeOf(a directory.Account) *collection.Store {
 	}
 	objects := transfer.Objects{Client: s.cfg.Remote, Account: transfer.Account{ID: a.ID, Shard: a.Shard}, Quota: a.Quota}
 	if s.cfg.Directory.Settings().KeepDeleted > 0 {
-		objects.Retain = storage.Retention{Time: time.Now(), Limit: a.Quota}
+		objects.Retain = storage.Retention{Time: time.Now(), Limit: directory.DeletedMail{Directory: s.cfg.Directory}.Limit(a.ID, a.Quota)}
 	}
 	return s.cfg.Collections.Open(objects)
 }

@@ -126,3 +126,24 @@ targets = ["one@example.org"]
 		}
 	}
 }
+
+func TestDomainAliasStaysUnderThePlan(t *testing.T) {
+	r := newOptionRig(t, directory.Level)
+	call(t, r.n, ops.DomainAdd, admin.Name{Name: "example.com"})
+	token := call(t, r.n, ops.TokenCreate, admin.TokenRequest{Name: "both", Role: admin.DomainAdmin, Domains: []string{"example.com", "example.org"}})
+	customer := newConsoleUser(t, r.n)
+	customer.header.Set("Authorization", "Bearer "+token.Secret)
+	unlink := func() int {
+		call(t, r.n, ops.AliasAdd, admin.Alias{Address: "@example.com", Targets: []string{"@example.org"}})
+		return customer.send(http.MethodDelete, "/api/v1/aliases/@example.com", "", nil).status
+	}
+	if status := unlink(); status/100 != 2 {
+		t.Fatalf("without a plan: status %d", status)
+	}
+	call(t, r.n, ops.DomainSet, admin.DomainRequest{Domain: "example.org", Options: map[string]string{option.MaxAccounts: "4"}})
+	if status := unlink(); status != http.StatusForbidden {
+		t.Errorf("with a plan: status %d", status)
+	}
+	body := strings.NewReader(`{"address":"new@example.com","password":"correct horse battery"}`)
+	customer.send(http.MethodPost, "/api/v1/accounts", "application/json", body).expect(422, "example.org has 4 of 4 accounts")
+}

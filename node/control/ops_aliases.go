@@ -76,7 +76,7 @@ func ownAliasesTo(ctx context.Context, d *scope, r admin.Name, op Operation[admi
 // changeAlias checks an alias that is created, changed or removed. An alias with targets or senders in
 // other domains is left to operators, because a domain admin cannot see what the change would do to it.
 func (d *scope) changeAlias(ctx context.Context, name string) error {
-	if err := d.changeAddress(ctx, name); err != nil {
+	if err := cmp.Or(d.changeAddress(ctx, name), d.staysUnderPlan(name)); err != nil {
 		return err
 	}
 	a, err := d.s.aliases.Alias(ctx, name)

@@ -74,6 +74,17 @@ func (s *Service) sendAnswer(ctx context.Context, a Answer, to Recipient, admit 
 	if err := s.checkSender(ctx, e, nil, up.Summary()); err != nil {
 		return err
 	}
+	refund, err := s.plans.admit(e)
+	if err != nil {
+		return err
+	}
+	committed := false
+	defer func() {
+		if !committed || !p.mayHaveStored() {
+			refund()
+		}
+	}()
+	e.Recipients = s.plans.limitMembers(e.Recipients)
 	p.fields = s.cfg.automaticFields(up.Summary())
 	p.addFields()
 	if err := s.planForwards(p, e, up.ID(), up.Summary()); err != nil {
@@ -86,6 +97,7 @@ func (s *Service) sendAnswer(ctx context.Context, a Answer, to Recipient, admit 
 	cmd.Journal = journalOf(&s.cfg, &e, p)
 	if !p.hasOutgoing() {
 		s.commitParts(ctx, p.parts, cmd, origin{})
+		committed = true
 		keepIfNeeded(up, p.parts)
 		return p.outcomes(e.Recipients)[0]
 	}
@@ -95,6 +107,7 @@ func (s *Service) sendAnswer(ctx context.Context, a Answer, to Recipient, admit 
 	authors, _ := up.Summary().From()
 	p.signFor(authors, s.cfg.Outgoing.Key)
 	s.commitOutgoing(ctx, p, cmd)
+	committed = true
 	keepIfNeeded(up, p.parts)
 	if p.parts[0].err == nil {
 		s.cfg.Outgoing.Ready(p.parts[0].shard)

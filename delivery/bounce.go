@@ -20,7 +20,7 @@ func (s *Service) AllowForward(f storage.Forward) bool {
 	if id == 0 { // no account has an ID with the top bit set
 		id = covey.AccountID(xxhash.Sum64String(s.aliasKey(f.Via)) | 1<<63)
 	}
-	return s.limiter.take(id, 1, s.cfg.Now()) == nil
+	return s.plans.allowForward(f, func() bool { return s.limiter.take(id, 1, s.cfg.Now()) == nil })
 }
 
 // aliasKey returns the name under which an alias is counted, so that a sender cannot get a new

@@ -58,6 +58,9 @@ var errListChanged = covey.Errorf(covey.Unavailable, "a list changed while the m
 // For a list, the result may have no Targets, and Deliver then looks them up. If there is no memory
 // to expand a list, the error is Unavailable.
 func (s *Service) RecipientFor(ctx context.Context, to covey.Address, user *directory.Account, earlier []Recipient) (Recipient, error) {
+	if err := s.plans.checkNext(user, to, earlier); err != nil {
+		return Recipient{}, err
+	}
 	if err := s.cfg.Forward.checkActivated(to); user != nil && err != nil {
 		return Recipient{}, err
 	}
@@ -69,6 +72,9 @@ func (s *Service) RecipientFor(ctx context.Context, to covey.Address, user *dire
 		resolve = s.checks.submittedRecipient
 	}
 	r, err := resolve(ctx, to)
+	if err == nil {
+		err = s.backlog.check(&r)
+	}
 	if err != nil {
 		return Recipient{}, err
 	}

@@ -138,6 +138,9 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	planned := len(p.parts)
 	p.addCalendars(s.cfg.Forward, e.Recipients, summary)
 	queueCalendars(p.parts[planned:], e.Recipients, up.Body())
+	if !p.queueAll {
+		e.Recipients = s.plans.limitMembers(e.Recipients)
+	}
 	if err := s.planForwards(p, e, up.ID(), summary); err != nil {
 		return Receipt{}, err
 	}

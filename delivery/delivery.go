@@ -108,6 +108,8 @@ type Service struct {
 	open            *openDeliveries
 	localDeliveries localDeliveryList
 	limiter         *rateLimiter
+	plans           *planLimiter
+	backlog         *backlogLimiter
 	checks          recipientChecker
 	lists           listExpander
 }
@@ -136,6 +138,8 @@ func New(cfg Config) *Service {
 		cfg.Now = time.Now
 	}
 	s := &Service{cfg: cfg, confirmations: newConfirmations(), open: newOpenDeliveries(), limiter: &rateLimiter{used: make(map[covey.AccountID]*usage)}}
+	s.plans = &planLimiter{cfg: &s.cfg, used: make(map[planKey]*planUsage)}
+	s.backlog = &backlogLimiter{cfg: &s.cfg, accepted: make(map[covey.AccountID]backlog)}
 	s.checks.s = s
 	s.lists.s = s
 	s.lists.lookupMemory = cfg.ExpansionMemory.Portion(expansionPortion)

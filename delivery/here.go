@@ -72,6 +72,7 @@ func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *stor
 		rcpts[i], unresolved[i] = resolve(held.Attach(ctx), r.Addressee, m.Time)
 	}
 	joinWaitingMembers(rcpts, unresolved)
+	s.plans.admitQueued(m, rcpts, unresolved)
 	for i, r := range m.Recipients {
 		if unresolved[i] != nil {
 			rcpts[i] = Recipient{}

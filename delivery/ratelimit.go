@@ -59,10 +59,16 @@ func (s *usage) total() (n int) {
 
 // An AllowanceError reports that a user has exceeded the hourly limit on external recipients. Its
 // Kind is covey.Limit.
-type AllowanceError struct{ Most int } // Most is the hourly limit
+type AllowanceError struct {
+	Most   int    // the hourly limit
+	Domain string // set if the limit is in this domain's plan, and so covers recipients in all other domains
+}
 
 // Error implements error.
 func (e *AllowanceError) Error() string {
+	if e.Domain != "" {
+		return fmt.Sprintf("domain %s has reached its limit of %d recipients in other domains per hour", e.Domain, e.Most)
+	}
 	return fmt.Sprintf("more than %d external recipients per hour", e.Most)
 }
 
@@ -103,7 +109,7 @@ func (a *rateLimiter) refund(id covey.AccountID, n int, now time.Time) {
 
 func (s *usage) check(n, limit int) error {
 	if limit > 0 && s.total()+n > limit {
-		return covey.Errorf(covey.Limit, "%w", &AllowanceError{limit})
+		return covey.Errorf(covey.Limit, "%w", &AllowanceError{Most: limit})
 	}
 	return nil
 }
@@ -127,6 +133,7 @@ func (a *rateLimiter) usageLocked(id covey.AccountID, now time.Time) *usage {
 // Refund stops counting the external recipients of a queued message against its sender's limits. Call it once, after the
 // message was withdrawn before any delivery attempt. It never refunds more than this node counted when the message was submitted.
 func (s *Service) Refund(ctx context.Context, m *storage.OutgoingMessage) {
+	s.plans.refund(m.Time, s.plans.queuedCharges(ctx, m)...)
 	external, members := 0, 0
 	for _, r := range m.Recipients {
 		if to, err := covey.ParseSender(r.Address); err == nil {
@@ -164,8 +171,8 @@ func (s *Service) CheckResubmit(ctx context.Context, m *storage.OutgoingMessage)
 			return to, err
 		}
 	}
-	if external == 0 {
-		return covey.Address{}, nil
+	if err := s.plans.checkResubmit(ctx, m); err != nil || external == 0 {
+		return covey.Address{}, err
 	}
 	a := s.limiter
 	limit := a.limitOf(m.Account)

@@ -44,6 +44,9 @@ func (n *Node) newFilterer() *filter.Sorter {
 		CurrentRedirectLifetime: directory.MailSettings{Directory: e.directory}.QueueLifetime,
 
 		Supported: n.filters, Personal: n.personal, Verdicts: n.verdicts, Logger: n.cfg.Logger,
+		OtherCustomer: func(sender, recipient covey.AccountID) bool {
+			return directory.Hosting{Directory: e.directory}.OtherCustomer(sender, recipient)
+		},
 
 		// Not the uploads share: the messages that hold it are the ones waiting for their scripts.
 		Memory: n.memory.requests, CacheBytes: n.memory.share(scriptsShare),

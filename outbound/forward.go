@@ -64,8 +64,7 @@ func byForward(to []storage.OutgoingRecipient) (groups [][]storage.OutgoingRecip
 func (s *sender) limitForwards(j job) (allowed []storage.OutgoingRecipient, deferred []storage.AttemptResult) {
 	j.Message.Expires = time.Time{}
 	for _, r := range j.Message.Recipients {
-		counted := r.Tries > 1 && r.Reply != overLimitReply
-		if !r.Forwarded() || counted || s.cfg.Forwarder.AllowForward(r.Forward) {
+		if !r.Forwarded() || r.CountedAsForward() || s.cfg.Forwarder.AllowForward(r.Forward) {
 			allowed = append(allowed, r)
 		} else {
 			deferred = append(deferred, s.result(j, r, storage.PutOff, overLimitReply))

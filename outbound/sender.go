@@ -257,7 +257,7 @@ func (s *sender) deliver(ctx context.Context, j job) (results []storage.AttemptR
 		to := &j.Message.Recipients[i]
 		wasForOldServer := to.Forward.Member != 0 && to.Forward.Resolution != nil
 		interrupted := wasForOldServer && !errors.Is(err, covey.OverQuota)
-		if errors.Is(err, directory.ErrMigrating) || to.Awaits() != 0 || interrupted {
+		if errors.Is(err, directory.ErrMigrating) || to.Awaits() != 0 || interrupted || reply == overLimitReply {
 			attempt.Message.Expires = time.Time{}
 		}
 		results = append(results, s.result(attempt, j.Message.Recipients[i], end, reply))

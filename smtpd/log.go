@@ -8,6 +8,7 @@ import (
 	"github.com/emersion/go-smtp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/logon"
 )
 
@@ -159,9 +160,12 @@ func (s *Server) logTooBig(c *conn) {
 
 // logRateLimit notifies the operator that a user reached the outbound rate limit, which may
 // indicate a compromised account.
-func (s *session) logRateLimit(limit int) {
+func (s *session) logRateLimit(over *delivery.AllowanceError) {
 	s.c.srv.cfg.Metrics.Limited.Inc()
-	s.c.srv.notices.Exceeded(s.c.srv.log, "[limits] outbound_recipients", int64(limit), "user", s.user.Actor().Address.String(), "remote", remote(s.c.raw.Remote()))
+	if over.Domain != "" { // package delivery logs the limit of a plan
+		return
+	}
+	s.c.srv.notices.Exceeded(s.c.srv.log, "[limits] outbound_recipients", int64(over.Most), "user", s.user.Actor().Address.String(), "remote", remote(s.c.raw.Remote()))
 }
 
 // logEnd logs the summary line of a session.

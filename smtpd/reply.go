@@ -103,8 +103,11 @@ func tooManyRecipients(limit int) *smtp.SMTPError {
 
 // rateLimited returns 450 rather than 452 (too many recipients), because after 452 a client would
 // immediately send the remaining recipients in another transaction.
-func rateLimited(limit int) *smtp.SMTPError {
-	return newReply(450, 4, 7, 1, fmt.Sprintf("Sending rate limit exceeded (%d external recipients per hour); try again later", limit))
+func rateLimited(over *delivery.AllowanceError) *smtp.SMTPError {
+	if over.Domain != "" {
+		return newReply(450, 4, 7, 1, fmt.Sprintf("Sending rate limit of your domain exceeded (%d recipients in other domains per hour); try again later", over.Most))
+	}
+	return newReply(450, 4, 7, 1, fmt.Sprintf("Sending rate limit exceeded (%d external recipients per hour); try again later", over.Most))
 }
 
 func tooManyErrors(limit int) *smtp.SMTPError {
@@ -131,7 +134,7 @@ func replyTo(st stage, k Kind, err error) *smtp.SMTPError {
 		return newReply(452, 4, 3, 1, "Insufficient system resources; try again later")
 	}
 	if over := (*delivery.AllowanceError)(nil); errors.As(err, &over) {
-		return rateLimited(over.Most)
+		return rateLimited(over)
 	}
 	if errors.Is(err, directory.ErrSendOnly) {
 		return newReply(550, 5, 2, 1, "This address does not accept mail")

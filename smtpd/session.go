@@ -63,7 +63,7 @@ func (s *session) refuse(st stage, err error) *smtp.SMTPError {
 // logError logs the errors that need the operator's attention.
 func (s *session) logError(err error) {
 	if over := (*delivery.AllowanceError)(nil); errors.As(err, &over) {
-		s.logRateLimit(over.Most)
+		s.logRateLimit(over)
 	}
 	if full := (*delivery.QuotaError)(nil); errors.As(err, &full) {
 		s.c.srv.notices.Exceeded(s.c.srv.log, "covey user set --quota", full.Most, "account", full.Account.String(), "remote", remote(s.c.raw.Remote()))

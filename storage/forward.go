@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -64,6 +65,12 @@ type Cause struct {
 // OverLimitReply is the reply recorded for a forward that waits for the hourly limit. The value is
 // persisted.
 const OverLimitReply = "waiting for the hourly limit on outbound recipients"
+
+// CountedAsForward reports whether a forward that is being attempted has passed the hourly limits before. A
+// hold replaces the reply that shows this, so a released forward counts again.
+func (rcpt *OutgoingRecipient) CountedAsForward() bool {
+	return rcpt.Tries > 1 && rcpt.Reply != OverLimitReply && rcpt.Reply != fixedtext.AccountReleased && rcpt.Reply != ""
+}
 
 // SetReply records the reply to an attempt. Waiting for the hourly limit is not a delivery attempt,
 // so the count restarts at the first other reply.

@@ -175,6 +175,9 @@ func (v sendHandler) sendErrorText(err error) string {
 	var limit *delivery.AllowanceError
 	var infected *virus.Error
 	switch kind := covey.KindOf(err); {
+	case errors.As(err, &limit) && limit.Domain != "":
+		return v.lang.N(limit.Most, "why not sent::your domain can send to at most {n} recipient in other domains per hour. Try again later.",
+			"your domain can send to at most {n} recipients in other domains per hour. Try again later.")
 	case errors.As(err, &limit):
 		return v.lang.N(int(limit.Most), "why not sent::you can send to at most {n} external recipient per hour. Try again later.",
 			"you can send to at most {n} external recipients per hour. Try again later.")

@@ -55,6 +55,9 @@ type SorterConfig struct {
 	// It is optional.
 	Personal func(r storage.Reader, account covey.AccountID, m *Incoming) inbound.Personal
 
+	// OtherCustomer reports whether a recipient's block lists apply to a logged-in sender. It is optional.
+	OtherCustomer func(sender, recipient covey.AccountID) bool
+
 	// Actions reports whether all nodes support storage.Actions. If it is nil or false, scripts do not
 	// run, and filters only choose a folder and flags.
 	Actions func() bool
@@ -254,6 +257,7 @@ func (s *Sorter) decideAll(r storage.Reader, m *mail) (runs map[covey.AccountID]
 			continue // the sender chose the folder
 		}
 		_, decision, checked := inbound.CutDecision(received)
+		checked = checked || s.markBlocked(r, m, rcpt, submitter)
 		if checked && s.cfg.Verdicts() {
 			if !unneeded[rcpt.Account] {
 				decision = s.decide(r, m, rcpt)

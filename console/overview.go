@@ -86,6 +86,13 @@ func (v *request) showOverview() error {
 		}
 	}
 	page.addDomains(domains)
+	if v.caller.Role == admin.DomainAdmin { // the others see held accounts among the node's findings
+		held, err := call(v, ops.SendingHeld, admin.Empty{})
+		if err != nil {
+			return err
+		}
+		page.Items = append(page.Items, heldItems(held)...)
+	}
 	slices.SortStableFunc(page.Items, func(a, b attentionItem) int { return strings.Compare(a.Tone, b.Tone) }) // errors first
 	switch {
 	case v.may(admin.DiagnoseNode):

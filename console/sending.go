@@ -26,6 +26,19 @@ func (v *request) showSending() error {
 	}{held, overrides, limitsFormOf(v.field("name"), overrides)})
 }
 
+// heldItems returns the overview's item for accounts on hold, if there are any.
+func heldItems(held []admin.AccountHold) []attentionItem {
+	if len(held) == 0 {
+		return nil
+	}
+	item := attentionItem{Tone: "error", Topic: "Sending", Link: "/sending", LinkText: "Show held accounts"}
+	item.Message = "the outbound mail of " + held[0].Name() + " is on hold (" + held[0].Reason + ")"
+	if len(held) > 1 {
+		item.Message = "the outbound mail of " + plural(len(held), "account") + " is on hold, including " + held[0].Name()
+	}
+	return []attentionItem{item}
+}
+
 // A limitsForm holds the initial values of the form that setSendLimits handles.
 type limitsForm struct{ Hourly, Daily, Bounces string }
 

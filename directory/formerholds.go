@@ -14,12 +14,14 @@ import (
 const textFormerHolds = "former-send-holds"
 
 // A FormerHold records that an account had held mail when it was removed, or handed over to another person.
-// It only lets operators find that mail: the queue keeps it held without this record.
+// It lets operators find that mail: the queue keeps it held without this record. If a domain admin removes
+// an account that an operator holds, the record also passes the hold to the next account at the address.
 type FormerHold struct {
 	Account covey.AccountID `json:"account"`
 	Address string          `json:"address"`
 	Reason  string          `json:"reason"`
 	Since   time.Time       `json:"since"`
+	By      HoldOrigin      `json:"by,omitempty"`
 
 	// HandedOver is when the account passed to another person, or zero. Later mail is that person's.
 	HandedOver time.Time `json:"handed_over,omitzero"`

@@ -18,11 +18,27 @@ type SendHold struct {
 	Reason   string    `json:"reason,omitempty"`
 	Notified bool      `json:"notified,omitempty"` // the user has the notice
 
+	// By is who placed the hold, or HeldByOperator once an operator has also held the account.
+	By HoldOrigin `json:"by,omitempty"`
+
 	// Ending is set while the held mail is being released or removed. New mail is no longer held.
 	Ending bool `json:"ending,omitempty"`
 
 	Released time.Time `json:"released,omitzero"` // when a hold last stopped holding mail
 }
+
+// A HoldOrigin says who placed a hold. It is empty for a hold from before cluster level 38. The values are stored.
+type HoldOrigin string
+
+// The origins of holds.
+const (
+	HeldByOperator    HoldOrigin = "operator"
+	HeldByDomainAdmin HoldOrigin = "domain-admin"
+	HeldByLimit       HoldOrigin = "limit" // the account exceeded a sending limit
+)
+
+// IsOperator reports whether a hold counts as an operator's, which one of unknown origin does.
+func (o HoldOrigin) IsOperator() bool { return o != HeldByDomainAdmin && o != HeldByLimit }
 
 // Active reports whether the account's mail must be held.
 func (h SendHold) Active() bool { return !h.Since.IsZero() && !h.Ending }

@@ -192,6 +192,9 @@ const (
 //
 // With feature.Suspension, a Hold for fixedtext.DomainSuspended marks recipients in the same way, and a Release
 // for fixedtext.DomainResumed releases only those. Any other Hold replaces that mark, and so outlasts the suspension.
+//
+// From cluster level 38 on, Hold also stores fixedtext.HeldByOperator and fixedtext.HeldByDomainAdmin, even
+// for a recipient that is already held, but the second never replaces the first. Release removes them.
 type ChangeOutgoing struct {
 	Selection // an empty recipient list selects all recipients, but no journal entry
 	Change    OutgoingChange

@@ -224,12 +224,17 @@ func (c *ChangeOutgoing) changeRecipient(msg *OutgoingMessage, rcpt *OutgoingRec
 			return c.changeSuspension(rcpt)
 		}
 		held := c.Change == Hold
+		if held && isHoldMark(c.Reason) {
+			return rcpt.holdWithMark(c.Reason)
+		}
 		if rcpt.Held == held || !rcpt.State.pending() || c.Reason == fixedtext.AccountHeld && rcpt.State == Trying {
 			return false
 		}
 		rcpt.Held = held
 		if c.Reason == fixedtext.AccountHeld || c.Reason == fixedtext.AccountReleased {
 			rcpt.Reply = c.Reason
+		} else if isHoldMark(rcpt.Reply) {
+			rcpt.Reply = ""
 		}
 	case Retry:
 		due := c.Time
@@ -254,6 +259,21 @@ func (c *ChangeOutgoing) changeRecipient(msg *OutgoingMessage, rcpt *OutgoingRec
 		}
 		rcpt.end(msg.failureState(rcpt))
 	}
+	return true
+}
+
+func isHoldMark(reply string) bool {
+	return reply == fixedtext.HeldByOperator || reply == fixedtext.HeldByDomainAdmin
+}
+
+// holdWithMark holds a recipient, records who did so, and reports whether that changed anything.
+func (rcpt *OutgoingRecipient) holdWithMark(mark string) bool {
+	marked := rcpt.Held && (rcpt.Reply == mark || rcpt.Reply == fixedtext.HeldByOperator)
+	if marked || !rcpt.State.pending() {
+		return false
+	}
+	rcpt.Held = true
+	rcpt.Reply = mark
 	return true
 }
 

@@ -45,6 +45,9 @@ func (c *sendingHeldCmd) Run(ctx context.Context, io stdio) error {
 }
 
 func holdReason(h admin.AccountHold) string {
+	if h.PlacedBy != "" {
+		h.Reason += "; " + h.PlacedBy.Describe()
+	}
 	if h.Ending {
 		return h.Reason + "; its release or removal has not finished"
 	}

@@ -26,6 +26,8 @@ type accountHold struct {
 	Ending  bool      `json:"ending" doc:"A release or removal is in progress, or has failed and must be repeated."`
 
 	FormerID covey.AccountID `json:"former_id,omitempty" doc:"Present if the account has been removed. Use id:N in place of its address."`
+
+	PlacedBy admin.HoldOrigin `json:"placed_by,omitempty" doc:"Present in a domain with a plan: operator, domain-admin or limit. Only an operator can end an operator's hold."`
 }
 
 func (s *Server) listHeldAccounts(ctx context.Context, in *Paging) (*response[page[accountHold]], error) {

@@ -28,6 +28,12 @@ const (
 	DomainResumed   = "released from the suspension of the sending domain"
 )
 
+// Replies in the outbound queue that record who has held a recipient in a domain with a plan.
+const (
+	HeldByOperator    = "held by an operator"
+	HeldByDomainAdmin = "held by a domain admin"
+)
+
 // Parts of the text of errors about a shard. An error from another node has only a kind and a text.
 const (
 	NoLeader = "no leader"

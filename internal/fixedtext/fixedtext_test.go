@@ -11,6 +11,7 @@ func TestTextsAreAsReleased(t *testing.T) {
 		{LocalSenderResult, "auth=none (sent without logging in, from a local address)"},
 		{NoLeader, "no leader"}, {NoQuorum, "no quorum"},
 		{AccountHeld, "the sender's account is on hold"}, {AccountReleased, "released from the hold on the sender's account"},
+		{HeldByOperator, "held by an operator"}, {HeldByDomainAdmin, "held by a domain admin"},
 		{WrongProof, "wrong SCRAM proof"}, {LocalSender, "auth=none (sent without log"},
 		{DomainSuspended, "the sending domain is suspended: held until that is lifted"},
 		{DomainResumed, "released from the suspension of the sending domain"},

@@ -34,6 +34,9 @@ type OutgoingRequest struct {
 	// them to those that such a hold has stopped.
 	Author         covey.AccountID `json:"author,omitempty"`
 	OnlyAuthorHeld bool            `json:"only_author_held,omitempty"`
+
+	// KeepOperatorHolds makes a change skip what an operator holds in a domain with a plan, as Domains does.
+	KeepOperatorHolds bool `json:"keep_operator_holds,omitempty"`
 }
 
 // An OutgoingChange is an action on queued outbound messages.

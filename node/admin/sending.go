@@ -31,6 +31,32 @@ type AccountHold struct {
 	// FormerID is set if the account has been removed, or handed over to another person. Operations then
 	// need the name id:N, because the address may have a new user.
 	FormerID covey.AccountID `json:"former_id,omitempty"`
+
+	// PlacedBy is set in a domain with a plan, where only an operator can end an operator's hold.
+	PlacedBy HoldOrigin `json:"placed_by,omitempty"`
+}
+
+// A HoldOrigin says who placed a hold.
+type HoldOrigin string
+
+// The origins of holds.
+const (
+	HeldByOperator    HoldOrigin = "operator" // also if the origin is unknown
+	HeldByDomainAdmin HoldOrigin = "domain-admin"
+	HeldByLimit       HoldOrigin = "limit"
+)
+
+// Describe returns a phrase for display, or "" for the zero value.
+func (o HoldOrigin) Describe() string {
+	switch o {
+	case HeldByOperator:
+		return "placed by an operator, and only an operator can end it"
+	case HeldByDomainAdmin:
+		return "placed by a domain admin"
+	case HeldByLimit:
+		return "placed automatically"
+	}
+	return ""
 }
 
 // Name returns the address for display, with the ID of a removed account.

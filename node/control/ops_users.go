@@ -15,15 +15,15 @@ import (
 
 func (s *Server) userOperations(svc *users.Service) []row {
 	return []row{
-		newRow(ops.UserAdd, changesDirectory, svc.AddUser, changeOwnUser),
-		newRow(ops.UserSet, changesDirectory, svc.UpdateUser, changeOwnUser),
+		newRow(ops.UserAdd, changesDirectory, svc.AddUser, keepingHolds(changeOwnUser, addedAddress)),
+		newRow(ops.UserSet, changesDirectory, svc.UpdateUser, keepingDenials),
 		newRow(ops.UserShow, reads, byName(svc.User), showOwnUser),
 		newRow(ops.UserList, reads, svc.Users, ownUsers),
 		newRow(ops.UserSearch, reads, svc.SearchUsers, searchOwnUsers),
 		newRow(ops.UserNearlyFull, reads, svc.NearlyFull, ownNearlyFull),
 		newRow(ops.UserBulk, combines, s.changeUsers, checkedLater),
 		newRow(ops.UserInShard, readsCluster, svc.UsersInShard, nil),
-		newRow(ops.UserImport, changesDirectory, svc.ImportUsers, importOwnUsers),
+		newRow(ops.UserImport, changesDirectory, svc.ImportUsers, keepingHolds(importOwnUsers, importedAddresses)),
 		newRow(ops.UserShare, changesDirectory, svc.Share, shareInScope),
 		newRow(ops.UserUnshare, changesDirectory, noResult(svc.Unshare), unshareInScope),
 		newRow(ops.UserShares, reads, byName(svc.Shares), sharesInScope),
@@ -31,8 +31,8 @@ func (s *Server) userOperations(svc *users.Service) []row {
 		newRow(ops.CalendarRevoke, changesDirectory, noResult(svc.UnshareCalendar), calendarInScope[admin.Done]),
 		newRow(ops.CalendarShares, reads, byName(svc.CalendarShares), calendarSharesInScope),
 		newRow(ops.UserRemoved, reads, svc.RemovedUsers, ownRemoved),
-		newRow(ops.UserRevive, changesDirectory, svc.ReviveUser, reviveOwnUser),
-		newRow(ops.UserRename, changesDirectory, svc.RenameUser, renameOwnUser),
+		newRow(ops.UserRevive, changesDirectory, svc.ReviveUser, keepingHolds(reviveOwnUser, revivedAddress)),
+		newRow(ops.UserRename, changesDirectory, svc.RenameUser, keepingHolds(renameOwnUser, renamedAddress)),
 	}
 }
 

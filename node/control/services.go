@@ -207,6 +207,7 @@ func (s *Server) addAccountServices(cfg Config) {
 		Tokens:          s.Tokens,
 		ReviewScheduled: s.accountData.ReviewShard,
 		RecheckSessions: cfg.RecheckSessions,
+		HoldOrigin:      holdOrigin,
 		Explain:         explain,
 		Logger:          s.log,
 	})
@@ -318,6 +319,7 @@ func (s *Server) addMailServices(cfg Config) {
 		Undelete:           s.undelete,
 		Queues:             s.queues,
 		SendUsage:          cfg.SendUsage,
+		Origin:             holdOrigin,
 		Logger:             s.log,
 	})
 	s.tracing = tracing.New(tracing.Config{

@@ -541,6 +541,18 @@ func testChangeOutgoing(t *testing.T, open Opener) {
 	d.equal("held during a suspension", change(storage.Hold, 2), []storage.Selection{selection(number, 2)})
 	d.equal("that hold outlasts it", mark(storage.Release, fixedtext.DomainResumed), none)
 	change(storage.Release, 2, 3)
+	for _, step := range [][2]string{
+		{fixedtext.HeldByDomainAdmin, fixedtext.HeldByDomainAdmin},
+		{fixedtext.HeldByOperator, fixedtext.HeldByOperator},
+		{fixedtext.HeldByDomainAdmin, fixedtext.HeldByOperator},
+	} {
+		d.must(storage.ChangeOutgoing{Selection: selection(number, 3), Change: storage.Hold, Time: d.now, Reason: step[0]})
+		marked, _ = d.state.Outgoing(number)
+		d.equal("the mark after it was "+step[0], marked.Recipients[3].Reply, step[1])
+	}
+	change(storage.Release, 3)
+	marked, _ = d.state.Outgoing(number)
+	d.equal("the mark after a release", marked.Recipients[3].Reply, "")
 	d.equal("held while an attempt is open", change(storage.Hold, 0), []storage.Selection{selection(number, 0)})
 	d.end(selection(number, 0), storage.NotBegun)
 	d.equal("still held after the attempt", d.must(storage.Attempt{Node: 1, Time: d.now, Messages: everyone}).Outgoing, []storage.Selection{selection(number, 2, 3)})

@@ -25,7 +25,7 @@ func (s *Service) keepHeld(ctx context.Context, a directory.Account, handedOver 
 		}
 	}
 	held, err := s.countHeld(ctx, queues.Author{ID: a.ID})
-	if err != nil || held.Messages == 0 {
+	if err != nil || held.Messages == 0 && !s.outlastsMail(ctx, a) {
 		return 0, err
 	}
 	return held.Messages, s.cfg.Directory.AddFormerHold(ctx, directory.FormerHold{
@@ -33,8 +33,16 @@ func (s *Service) keepHeld(ctx context.Context, a directory.Account, handedOver 
 		Address:    a.Address.String(),
 		Reason:     h.Reason,
 		Since:      h.Since,
+		By:         h.By,
 		HandedOver: handedOver,
 	})
+}
+
+// outlastsMail reports whether the hold of an account that the caller removes is recorded even without mail,
+// so that the caller cannot end it by creating the account again.
+func (s *Service) outlastsMail(ctx context.Context, a directory.Account) bool {
+	h := s.cfg.Directory.SendHold(a.ID)
+	return h.Active() && s.binds(ctx, a.Address.String(), h.By)
 }
 
 // countHeld counts the mail in the available shards that a hold on its author covers.
@@ -50,23 +58,27 @@ func (s *Service) countHeld(ctx context.Context, a queues.Author) (admin.HeldMai
 func (s *Service) formerHolds() (list []admin.AccountHold) {
 	for _, h := range s.cfg.Directory.FormerHolds() {
 		if !h.HandedOver.IsZero() || s.cfg.Directory.SendHold(h.Account).Since.IsZero() {
-			list = append(list, describeFormerHold(h))
+			list = append(list, s.describeFormerHold(h))
 		}
 	}
 	return list
 }
 
-func describeFormerHold(h directory.FormerHold) admin.AccountHold {
-	return admin.AccountHold{Address: h.Address, Reason: h.Reason, Since: h.Since, FormerID: h.Account}
+func (s *Service) describeFormerHold(h directory.FormerHold) admin.AccountHold {
+	return admin.AccountHold{Address: h.Address, Reason: h.Reason, Since: h.Since, FormerID: h.Account, PlacedBy: s.describeOrigin(h.Address, h.By)}
 }
 
 // endFormerHold is endHold for a former user.
 func (s *Service) endFormerHold(ctx context.Context, a queues.Author, change admin.OutgoingChange) (admin.HeldMail, error) {
+	if s.binds(ctx, a.Former.Address, a.Former.By) {
+		return admin.HeldMail{}, errOperatorHold
+	}
 	if change == admin.ReleaseOutgoing && s.cfg.Directory.SendHold(a.ID).Active() {
 		return admin.HeldMail{}, covey.Errorf(covey.Conflict, "%w",
 			covey.Bound("the account's current user is on hold too; end that hold first"))
 	}
 	r := admin.OutgoingRequest{Change: change, OnlyAuthorHeld: change == admin.ReleaseOutgoing}
+	r.KeepOperatorHolds = s.isDomainAdmin(ctx) && s.hasPlan(a.Former.Address)
 	a.Limit(&r)
 	res, err := s.cfg.Queues.WholeQueue().Change(ctx, r)
 	if err != nil {
@@ -83,11 +95,12 @@ func (s *Service) KeepHeldMail(ctx context.Context, a directory.Account) (func(*
 	if err != nil || held == 0 {
 		return nil, err
 	}
+	outlasts := s.outlastsMail(ctx, a)
 	return func(removed *admin.Removed) {
 		if left, err := s.countHeld(ctx, queues.Author{ID: a.ID}); err == nil { // the removal has canceled scheduled messages
 			held = left.Messages
 		}
-		if held == 0 {
+		if held == 0 && !outlasts {
 			_ = s.cfg.Directory.RemoveFormerHold(ctx, a.ID) // otherwise it is listed until the operator ends it
 		}
 		removed.ID = a.ID

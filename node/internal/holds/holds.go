@@ -61,16 +61,17 @@ func (s *Service) describeHold(a directory.Account) *admin.AccountHold {
 	if h.Since.IsZero() {
 		return nil
 	}
-	return &admin.AccountHold{Address: a.Address.String(), Reason: h.Reason, Since: h.Since, Ending: h.Ending}
+	address := a.Address.String()
+	return &admin.AccountHold{Address: address, Reason: h.Reason, Since: h.Since, Ending: h.Ending, PlacedBy: s.describeOrigin(address, h.By)}
 }
 
-// HoldAccount holds an account's outbound and scheduled mail. An existing hold is not changed.
+// HoldAccount holds an account's outbound and scheduled mail. An existing hold keeps its reason.
 func (s *Service) HoldAccount(ctx context.Context, r admin.HoldAccountRequest) (admin.Done, error) {
 	a, err := s.sender(ctx, r.Address)
 	if err != nil {
 		return admin.Done{}, err
 	}
-	started, err := sendlimit.Hold(ctx, s.cfg.Directory, a.ID, cmp.Or(r.Reason, "held by an administrator"))
+	started, err := sendlimit.Hold(ctx, s.cfg.Directory, a.ID, cmp.Or(r.Reason, "held by an administrator"), s.cfg.Origin(ctx))
 	if started && err == nil {
 		s.cfg.Logger.Info("account put on hold by an administrator", "account", a.Address.String())
 	}
@@ -102,12 +103,17 @@ func (s *Service) endHold(ctx context.Context, name string, change admin.Outgoin
 		return s.endFormerHold(ctx, by, change)
 	}
 	a := by.Current
-	since := d.SendHold(a.ID).Since
+	hold := d.SendHold(a.ID)
+	since := hold.Since
 	if since.IsZero() {
 		return total, covey.Errorf(covey.Conflict, "%w", covey.Bound(fmt.Sprintf("account %s is not on hold", a.Address)))
 	}
+	if s.binds(ctx, a.Address.String(), hold.By) {
+		return total, errOperatorHold
+	}
 	apply := func(r admin.OutgoingRequest) error {
 		r.Change = change
+		r.KeepOperatorHolds = s.isDomainAdmin(ctx) && s.hasPlan(a.Address.String())
 		by.Limit(&r)
 		res, err := s.cfg.Queues.WholeQueue().Change(ctx, r)
 		total.Messages += res.Messages
@@ -119,14 +125,19 @@ func (s *Service) endHold(ctx context.Context, name string, change admin.Outgoin
 			return total, err
 		}
 	}
+	takenOver := false // by an operator, since the check above
 	err = d.UpdateSendHold(ctx, a.ID, func(h *directory.SendHold) {
-		if h.Since.Equal(since) && !h.Ending {
+		takenOver = h.Active() && s.binds(ctx, a.Address.String(), h.By)
+		if h.Since.Equal(since) && !h.Ending && !takenOver {
 			h.Ending = true
 			h.Released = time.Now().UTC()
 		}
 	})
 	if err != nil {
 		return total, err
+	}
+	if takenOver {
+		return total, errOperatorHold
 	}
 	if err := apply(admin.OutgoingRequest{OnlyAuthorHeld: true}); err != nil {
 		return total, err

@@ -42,7 +42,7 @@ func (s *Service) Sending(ctx context.Context, name string) (admin.Sending, erro
 	}
 	if by.Former.Account != 0 {
 		held, err := s.countHeld(ctx, by)
-		return admin.Sending{Address: by.Former.Address, Hold: new(describeFormerHold(by.Former)), HeldMail: held}, err
+		return admin.Sending{Address: by.Former.Address, Hold: new(s.describeFormerHold(by.Former)), HeldMail: held}, err
 	}
 	a := by.Current
 	res := admin.Sending{

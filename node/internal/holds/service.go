@@ -1,6 +1,6 @@
 // Package holds manages the sending limits of accounts, and the holds on their outbound mail. Held
 // mail outlives an account that is removed or handed over. The counting is left to package sendlimit.
-// It checks no permissions, which is the job of package control.
+// Package control checks permissions, except for who may end a hold, which can change during the request.
 package holds
 
 import (
@@ -23,6 +23,9 @@ type Config struct {
 
 	// SendUsage returns what counts toward an account's sending limits.
 	SendUsage func(context.Context, directory.Account) (admin.SendUsage, error)
+
+	// Origin returns the origin of a hold that the caller in the context places.
+	Origin func(context.Context) directory.HoldOrigin
 
 	Logger *slog.Logger
 }

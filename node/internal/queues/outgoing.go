@@ -75,7 +75,7 @@ func (s *Service) localOutgoingPage(ctx context.Context, r admin.OutgoingRequest
 		found = s.dropPreviousOwners(found)
 	}
 	if r.Change != "" {
-		found, err = s.changeOutgoing(ctx, &r, found)
+		found, err = s.changeOutgoing(ctx, &r, s.dropOperatorHolds(ctx, &r, found))
 		if err != nil {
 			return page, err
 		}

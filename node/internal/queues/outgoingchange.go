@@ -119,6 +119,9 @@ func (s *Service) changeOne(ctx context.Context, r *admin.OutgoingRequest, m *st
 	if r.Change == admin.BounceOutgoing {
 		cmd.Reason = removedText
 	}
+	if r.Change == admin.HoldOutgoing && cmd.Reason == "" {
+		cmd.Reason = s.holdMark(ctx, r, m)
+	}
 	for i := range m.Recipients {
 		cmd.Recipients = append(cmd.Recipients, m.Recipients[i].Number)
 	}

@@ -1,6 +1,6 @@
 // Package queues lists the local and outbound queues of all shards, and retries, holds or removes
-// outbound mail. Each shard's leader does the work, one page at a time. It checks no permissions,
-// which is the job of package control.
+// outbound mail. Each shard's leader does the work, one page at a time. Package control checks
+// permissions, and this package only leaves an operator's holds out of a domain admin's changes.
 package queues
 
 import (

@@ -57,6 +57,9 @@ type Config struct {
 	// commands until the next background scan. It may be nil.
 	RecheckSessions func()
 
+	// HoldOrigin returns the origin of a hold that the caller in the context places.
+	HoldOrigin func(context.Context) directory.HoldOrigin
+
 	// Explain returns the text of an error for the caller in the context.
 	Explain func(context.Context, error) string
 }

@@ -123,7 +123,7 @@ func (r *run) block(ctx context.Context, c directory.Credentials) (result, error
 }
 
 func (r *run) hold(ctx context.Context, c directory.Credentials) (result, error) {
-	_, err := sendlimit.Hold(ctx, r.dir, c.ID, "the account may have been stolen")
+	_, err := sendlimit.Hold(ctx, r.dir, c.ID, "the account may have been stolen", r.cfg.HoldOrigin(ctx))
 	return done("until an administrator releases or removes it"), err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
@@ -163,7 +164,7 @@ func (c *counter) save(ctx context.Context, mail *mailbox.Account) error {
 func (s *Service) startHold(ctx context.Context, a directory.Account, over excess) bool {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	started, err := Hold(ctx, s.cfg.Directory, a.ID, over.reason)
+	started, err := Hold(ctx, s.cfg.Directory, a.ID, over.reason, directory.HeldByLimit)
 	if err != nil {
 		s.cfg.Logger.Error("cannot put an account on hold; its mail is deferred while it is over a limit", "account", a.Address.String(), "reason", over.reason, "err", err)
 		return false
@@ -175,14 +176,21 @@ func (s *Service) startHold(ctx context.Context, a directory.Account, over exces
 	return true
 }
 
-// Hold puts an account on hold, and reports whether it was not held before.
-func Hold(ctx context.Context, d *directory.Service, id covey.AccountID, reason string) (started bool, err error) {
+// Hold puts an account on hold, and reports whether it was not held before. An operator takes over an
+// existing hold, which is otherwise unchanged.
+func Hold(ctx context.Context, d *directory.Service, id covey.AccountID, reason string, by directory.HoldOrigin) (started bool, err error) {
 	if len(reason) > maxReason || !textclean.IsPrintable(reason) {
 		return false, covey.Errorf(covey.Invalid, "%w", covey.Boundf("the reason must be at most %d bytes of printable text", maxReason))
 	}
+	if !feature.Plans.On(d.Level()) {
+		by = ""
+	}
 	err = d.UpdateSendHold(ctx, id, func(h *directory.SendHold) {
-		if started = !h.Active(); started {
-			*h = directory.SendHold{Since: time.Now().UTC(), Reason: reason, Released: h.Released}
+		started = !h.Active()
+		if started {
+			*h = directory.SendHold{Since: time.Now().UTC(), Reason: reason, By: by, Released: h.Released}
+		} else if by == directory.HeldByOperator {
+			h.By = by
 		}
 	})
 	return started, err

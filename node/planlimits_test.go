@@ -1,0 +1,87 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/option"
+	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/storage"
+)
+
+const neighbor = "ned@free.example"
+
+// inboxSize returns the number of messages in an account's Inbox.
+func (f plannedDomain) inboxSize(address string) int {
+	a, err := f.n.engine.directory.Lookup(f.t.Context(), directorytest.Address(f.t, address))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	r, err := f.n.engine.shards.Read(f.t.Context(), a.Shard)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	boxes, _ := r.Mailboxes(a.ID) // an account without mail may have none
+	for _, b := range boxes {
+		if b.Name == storage.Inbox {
+			return int(b.Messages)
+		}
+	}
+	return 0
+}
+
+func TestHourlyRecipientsOfAPlan(t *testing.T) {
+	f := newPlannedDomain(t)
+	f.setPlan(option.HourlyRecipients, "2")
+	call(t, f.n, ops.UserAdd, admin.UserRequest{Address: neighbor, Hash: new(cheapPassword)})
+	call(t, f.n, ops.AliasAdd, admin.Alias{Address: "info@example.org", Targets: []string{neighbor}})
+	start := func(user string) []string {
+		return []string{"EHLO client.example.net", "250 ", "AUTH PLAIN " + plainAuth(user), "235", "MAIL FROM:<" + user + ">", "250"}
+	}
+	adminCall(f, ops.SendingHold, admin.HoldAccountRequest{Address: aliceAddr})
+	dial(t, f.n, "submission").say(append(start(aliceAddr), "RCPT TO:<x@far.example>", "250", "RCPT TO:<"+neighbor+">", "250",
+		"RCPT TO:<y@far.example>", "452 4.5.3", "DATA", "354", "From: "+aliceAddr+"\r\n\r\nhello\r\n.", "250")...)
+	adminCall(f, ops.SendingRelease, admin.Name{Name: aliceAddr})
+	for _, user := range []string{aliceAddr, bobAddr} {
+		dial(t, f.n, "submission").say(append(start(user), "RCPT TO:<y@far.example>", "450 4.7.1 Sending rate limit of your domain", "RCPT TO:<"+bobAddr+">", "250")...)
+	}
+
+	f.submit(bobAddr, "info@example.org")
+	waitFor(t, "the alias's copy to be deferred", func() bool {
+		list := leaving(t, f.n, admin.OutgoingRequest{To: neighbor})
+		return len(list) == 1 && list[0].Recipients[0].Reply == storage.OverLimitReply
+	})
+	if n := f.inboxSize(neighbor); n != 1 {
+		t.Fatalf("the other customer has %d messages, want 1", n)
+	}
+	f.setPlan(option.HourlyRecipients, "3")
+	waitFor(t, "the alias's copy", func() bool {
+		leaving(t, f.n, admin.OutgoingRequest{To: neighbor, Change: admin.RetryOutgoing})
+		return f.inboxSize(neighbor) == 2
+	})
+}
+
+func TestBlockListsApplyBetweenCustomers(t *testing.T) {
+	f := newPlannedDomain(t)
+	call(t, f.n, ops.UserAdd, admin.UserRequest{Address: neighbor, Hash: new(cheapPassword)})
+	sent := 0
+	send := func(wantInInboxes string) {
+		t.Helper()
+		sent++
+		dial(t, f.n, "submission").say("EHLO client.example.net", "250 ", "AUTH PLAIN "+plainAuth(aliceAddr), "235", "MAIL FROM:<"+aliceAddr+">", "250",
+			"RCPT TO:<"+neighbor+">", "250", "RCPT TO:<"+bobAddr+">", "250", "DATA", "354", "From: "+aliceAddr+"\r\n\r\n"+strings.Repeat("x", sent)+"\r\n.", "250")
+		if got := fmt.Sprint(f.inboxSize(neighbor), f.inboxSize(bobAddr)); got != wantInInboxes {
+			t.Fatalf("after message %d, the other customer and the colleague have %s messages, want %s", sent, got, wantInInboxes)
+		}
+	}
+	send("1 1")
+	for _, name := range []string{neighbor, bobAddr} {
+		call(t, f.n, ops.JunkSetList, admin.JunkListRequest{Name: name, List: "block", Senders: []string{aliceAddr}})
+	}
+	send("1 2")
+	f.setPlan(option.MaxAccounts, "unlimited")
+	send("2 3")
+}

@@ -69,7 +69,11 @@ const OverLimitReply = "waiting for the hourly limit on outbound recipients"
 // CountedAsForward reports whether a forward that is being attempted has passed the hourly limits before. A
 // hold replaces the reply that shows this, so a released forward counts again.
 func (rcpt *OutgoingRecipient) CountedAsForward() bool {
-	return rcpt.Tries > 1 && rcpt.Reply != OverLimitReply && rcpt.Reply != fixedtext.AccountReleased && rcpt.Reply != ""
+	switch rcpt.Reply {
+	case OverLimitReply, fixedtext.AccountReleased, fixedtext.DomainResumed, "":
+		return false
+	}
+	return rcpt.Tries > 1
 }
 
 // SetReply records the reply to an attempt. Waiting for the hourly limit is not a delivery attempt,

@@ -220,13 +220,13 @@ func (c *ChangeOutgoing) changeRecipient(msg *OutgoingMessage, rcpt *OutgoingRec
 		if rcpt.dormant() {
 			return false
 		}
+		if c.Change == Hold && isHoldMark(c.Reason) {
+			return rcpt.holdWithMark(c.Reason)
+		}
 		if rcpt.Suspended() || c.Reason == fixedtext.DomainSuspended || c.Reason == fixedtext.DomainResumed {
 			return c.changeSuspension(rcpt)
 		}
 		held := c.Change == Hold
-		if held && isHoldMark(c.Reason) {
-			return rcpt.holdWithMark(c.Reason)
-		}
 		if rcpt.Held == held || !rcpt.State.pending() || c.Reason == fixedtext.AccountHeld && rcpt.State == Trying {
 			return false
 		}

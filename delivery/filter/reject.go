@@ -156,7 +156,9 @@ func (p *Replier) processRejection(ctx context.Context, id covey.ShardID, pendin
 		p.mu.Lock()
 		p.postponed[key] = p.cfg.Now().Add(retryDelay)
 		p.mu.Unlock()
-		job.Fail(ctx, err)
+		if !errors.Is(err, covey.Limit) { // a customer's plan is no failure of the node
+			job.Fail(ctx, err)
+		}
 		log.Warn("rejection notice delayed", "err", err)
 		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, covey.Unknown) {
 			return err // an account that times out belongs in the queue of retries

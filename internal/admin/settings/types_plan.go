@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/covey-mail/covey/internal/bytesize"
 )
 
 const unlimited = "unlimited"
@@ -48,10 +50,10 @@ func formatCount(n int64) string {
 // planSize is a sizeLimit that has no level above it, so that "default" is the same as "none".
 func planSize() Type {
 	return newType(sizeLimit(), func(s string) (int64, error) {
-		if s == unlimited || s == "default" {
+		switch s {
+		case unlimited, "default", "none", "-1":
 			return 0, nil
 		}
-		bytes, err := ParseQuota(s)
-		return max(bytes, 0), err
+		return bytesize.ParseDecimal(s) // the console shows "5.0 GiB" for editing
 	}, FormatQuota)
 }

@@ -31,8 +31,11 @@ func (v *request) showDomains() error {
 		Searchable bool
 		Targets    []admin.Domain // the domains that a new one can be an alias for
 		TypeTarget bool           // there are too many for a menu
+
+		OptionsForm optionsForm // of a new domain
 	}{Searchable: total > pageSize/5, Targets: targets, TypeTarget: total > maxDomainOptions}
 	page.Rows = found.Domains
+	page.OptionsForm = optionsHandler{v}.domainForm(admin.Domain{})
 	next := ""
 	if found.More {
 		next = page.Rows[pageSize-1].Name
@@ -46,7 +49,7 @@ func (v *request) addDomain() error {
 	if err != nil {
 		return err
 	}
-	if _, err := call(v, ops.DomainAdd, admin.Name{Name: name}); err != nil {
+	if err := (optionsHandler{v}).addDomain(name); err != nil {
 		return err
 	}
 	added := " was added"
@@ -105,6 +108,7 @@ type domainPage struct {
 	Certificates       []admin.Certificate
 	Languages          []*i18n.Language
 	OptionsForm        optionsForm
+	Hosting            hostingSection
 }
 
 // A dnsRecord is a record to publish, with the result of checking it.
@@ -120,7 +124,13 @@ func (v *request) showDomain() (err error) {
 	if page.Domain, err = v.findDomain(); err != nil {
 		return err
 	}
+	measured := []admin.Domain{page.Domain}
+	if err := measureHosted(v, measured); err != nil {
+		return err
+	}
+	page.Domain = measured[0]
 	page.OptionsForm = optionsHandler{v}.domainForm(page.Domain)
+	page.Hosting = cutHosting(&page.OptionsForm)
 	ctx, cancel := context.WithTimeout(v.ctx, dnsTimeout)
 	defer cancel()
 	dns, err := control.Run(ctx, v.s.cfg.Control, ops.DomainDNS, admin.DNSRequest{Domain: page.Name, Check: true})

@@ -18,7 +18,7 @@ func templateFuncs(now func() time.Time) template.FuncMap {
 	return template.FuncMap{
 		"link": link, "join": strings.Join, "size": formatSize, "sentence": sentence, "runs": textRuns,
 		"role": roleLabel, "capitalize": capitalize, "isTrue": isTrue, "summarize": summarize, "protocol": protocolLabel,
-		"auditSentence": audittext.Sentence, "problem": problemText, "splitAfter": strings.SplitAfter,
+		"auditSentence": audittext.Sentence, "problem": problemText, "splitAfter": strings.SplitAfter, "summary": summarizeDomain,
 		"duration": func(seconds int64) string { return formatDuration(time.Duration(seconds) * time.Second) },
 		"warnAt":   func(quota int64) int64 { return quota / 10 * 8 },
 		"number":   func(n any) string { return formatNumber(toInt(n)) },

@@ -18,6 +18,7 @@ type optionsForm struct {
 	described admin.Options
 
 	Action  string // the URL that saves it
+	Button  string // if not the default label
 	Fields  []optionField
 	CanSave bool
 }

@@ -37,6 +37,7 @@ type overviewPage struct {
 	Charts    *charts // nil if the role does not see them
 
 	MoreDomains bool // Domains is only the first page
+	Measured    bool // some of them have their Usage
 }
 
 // showOverview runs its operations concurrently, because each waits for a node that hangs.
@@ -67,14 +68,6 @@ func (v *request) showOverview() error {
 			return err
 		}
 	}
-	if !v.may(admin.StatsHistory) {
-		first, err := call(v, ops.DomainSearch, ops.DomainQuery{Limit: pageSize})
-		if err != nil {
-			return err
-		}
-		page.Domains = first.Domains
-		page.MoreDomains = first.More
-	}
 	if page.Demo {
 		node.Findings = slices.DeleteFunc(node.Findings, expectedInDemo)
 		node.Status.FilterNotices = nil // a demo has too little mail to train the filter
@@ -92,6 +85,11 @@ func (v *request) showOverview() error {
 			return err
 		}
 		page.Items = append(page.Items, heldItems(held)...)
+	}
+	if !v.may(admin.StatsHistory) {
+		if err := page.addOwnDomains(v); err != nil {
+			return err
+		}
 	}
 	slices.SortStableFunc(page.Items, func(a, b attentionItem) int { return strings.Compare(a.Tone, b.Tone) }) // errors first
 	switch {

@@ -118,6 +118,12 @@ func (p view) Checked(path, name string, def bool) bool {
 	return def
 }
 
+// With returns the view with another Page, for a template that shows a part of the page.
+func (p view) With(page any) view {
+	p.Page = page
+	return p
+}
+
 // Query returns a parameter of the page's URL.
 func (p view) Query(name string) string {
 	return strings.TrimSpace(p.request.r.URL.Query().Get(name))

@@ -28,6 +28,8 @@ type optionRig struct {
 	n   *Node
 	cfg Config
 
+	domain string // whose options it changes
+
 	apis     map[admin.Role]*consoleUser
 	consoles map[admin.Role]*consoleUser
 }
@@ -36,9 +38,17 @@ const optionsAddr = "carol@example.org"
 
 var optionRoles = map[admin.Role]string{admin.Operator: "alice", admin.DomainAdmin: "bob", admin.ReadOnly: "dave"}
 
-func newOptionRig(t *testing.T, level uint32) *optionRig {
+// newOptionRigWithCustomer changes the options of a second domain, because a suspension or a plan would
+// also apply to the admins and to carol.
+func newOptionRigWithCustomer(t *testing.T) *optionRig {
+	r := newOptionRig(t, directory.Level, "customer.example")
+	r.domain = "customer.example"
+	return r
+}
+
+func newOptionRig(t *testing.T, level uint32, otherDomains ...string) *optionRig {
 	t.Parallel()
-	r := &optionRig{t: t, cfg: config(t.TempDir()), apis: map[admin.Role]*consoleUser{}, consoles: map[admin.Role]*consoleUser{}}
+	r := &optionRig{t: t, cfg: config(t.TempDir()), domain: "example.org", apis: map[admin.Role]*consoleUser{}, consoles: map[admin.Role]*consoleUser{}}
 	r.cfg.Listen = ListenConfig{Console: []string{"127.0.0.1:0"}}
 	r.cfg.Outbound.Resolver = []string{dnsstub.Start(t, 0).Addr()}
 	sys := realSystem()
@@ -47,10 +57,14 @@ func newOptionRig(t *testing.T, level uint32) *optionRig {
 	addUsers(t, r.n)
 	call(t, r.n, ops.UserAdd, admin.UserRequest{Address: optionsAddr, NoPassword: true})
 	call(t, r.n, ops.UserAdd, admin.UserRequest{Address: "dave@example.org", Password: new("secret")})
+	for _, name := range otherDomains {
+		call(t, r.n, ops.DomainAdd, admin.Name{Name: name})
+		call(t, r.n, ops.UserAdd, admin.UserRequest{Address: "erin@" + name, NoPassword: true})
+	}
 	for role, name := range optionRoles {
 		var domains []string
 		if role == admin.DomainAdmin {
-			domains = []string{"example.org"}
+			domains = append(otherDomains, "example.org")
 		}
 		call(t, r.n, ops.RoleSet, admin.RoleRequest{Address: name + "@example.org", Role: role, Domains: domains})
 		token := call(t, r.n, ops.TokenCreate, admin.TokenRequest{Name: name, Role: role, Domains: domains})
@@ -63,7 +77,7 @@ func newOptionRig(t *testing.T, level uint32) *optionRig {
 
 func (r *optionRig) described(table settings.Table) admin.Options {
 	if table.Source == admin.FromDomain {
-		return call(r.t, r.n, ops.DomainList, admin.Empty{})[0].Options.All()
+		return call(r.t, r.n, ops.DomainSearch, ops.DomainQuery{Only: []string{r.domain}, Limit: 1}).Domains[0].Options.All()
 	}
 	return call(r.t, r.n, ops.UserShow, admin.Name{Name: optionsAddr}).Options
 }
@@ -77,7 +91,7 @@ func (r *optionRig) want(when string, row settingstest.Row, text string) {
 
 func (r *optionRig) set(table settings.Table, texts map[string]string) (err error) {
 	if table.Source == admin.FromDomain {
-		_, err = try(r.t, r.n, ops.DomainSet, admin.DomainRequest{Domain: "example.org", Options: texts})
+		_, err = try(r.t, r.n, ops.DomainSet, admin.DomainRequest{Domain: r.domain, Options: texts})
 	} else {
 		_, err = try(r.t, r.n, ops.UserSet, admin.UserRequest{Address: optionsAddr, Options: texts})
 	}
@@ -91,7 +105,7 @@ func (r *optionRig) bySocket(row settingstest.Row, text string) bool {
 func (r *optionRig) byFile(row settingstest.Row, text string) bool {
 	file := fmt.Sprintf("[[account]]\naddress = %q\n%s = %q", optionsAddr, row.Name, text)
 	if row.Table.Source == admin.FromDomain {
-		file = fmt.Sprintf("[[domain]]\nname = 'example.org'\n%s = %q", row.Name, text)
+		file = fmt.Sprintf("[[domain]]\nname = %q\n%s = %q", r.domain, row.Name, text)
 	}
 	doc, err := setupfile.Source{Name: "file"}.Parse([]byte(file))
 	if err != nil {
@@ -107,15 +121,15 @@ func (r *optionRig) byFile(row settingstest.Row, text string) bool {
 	return true
 }
 
-func apiPath(table settings.Table) string {
+func (r *optionRig) apiPath(table settings.Table) string {
 	if table.Source == admin.FromDomain {
-		return "/api/v1/domains/example.org"
+		return "/api/v1/domains/" + r.domain
 	}
 	return "/api/v1/accounts/" + optionsAddr
 }
 
 func (r *optionRig) patch(role admin.Role, table settings.Table, body string) *consoleUser {
-	return r.apis[role].send(http.MethodPatch, apiPath(table), "application/json", strings.NewReader(body))
+	return r.apis[role].send(http.MethodPatch, r.apiPath(table), "application/json", strings.NewReader(body))
 }
 
 func apiField(row settingstest.Row, text string) string {
@@ -137,18 +151,22 @@ func (r *optionRig) byAPI(role admin.Role) func(settingstest.Row, string) bool {
 	}
 }
 
-func optionPages(table settings.Table) (show, save string) {
+func (r *optionRig) optionPages(table settings.Table) (show, save string) {
 	if table.Source == admin.FromDomain {
-		return "/domains/show?name=example.org", "/domains/options?name=example.org"
+		return "/domains/show?name=" + r.domain, "/domains/options?name=" + r.domain
 	}
 	return "/accounts/show?address=" + optionsAddr, "/accounts/options?address=" + optionsAddr
 }
 
 func (r *optionRig) byConsole(role admin.Role) func(settingstest.Row, string) bool {
 	return func(row settingstest.Row, text string) bool {
-		show, save := optionPages(row.Table)
+		show, save := r.optionPages(row.Table)
 		u := r.consoles[role].get(show)
-		u.expect(200, row.Label)
+		if hidden := row.Table.Source == admin.FromDomain && row.OperatorOnly && role != admin.Operator; hidden {
+			u.expect(200, "!shown_"+row.Name) // TestConsoleShowsThePlan has what they see of a plan
+		} else {
+			u.expect(200, row.Label)
+		}
 		fields := []string{row.Name, text, "shown_" + row.Name, u.hidden("shown_" + row.Name)}
 		if u.post(save, fields...).status == http.StatusOK && row.Warning != "" {
 			u.expect(200, row.Warning, "!Changes saved")
@@ -165,7 +183,7 @@ func (r *optionRig) frontEnds() map[string]func(settingstest.Row, string) bool {
 }
 
 func TestEveryOptionInEveryFrontEnd(t *testing.T) {
-	r := newOptionRig(t, directory.Level)
+	r := newOptionRigWithCustomer(t)
 	for _, row := range settingstest.Rows() {
 		for name, change := range r.frontEnds() {
 			for _, text := range []string{row.Sample, row.Default} {
@@ -186,7 +204,7 @@ func TestEveryOptionInEveryFrontEnd(t *testing.T) {
 				r.want(string(role), row, map[bool]string{true: row.Sample, false: row.Default}[allowed])
 				r.bySocket(row, row.Default)
 			}
-			r.apis[role].get(apiPath(row.Table)).expect(200, apiField(row, row.Default))
+			r.apis[role].get(r.apiPath(row.Table)).expect(200, apiField(row, row.Default))
 		}
 		schema := r.apis[admin.Operator].get("/api/v1/openapi.json").body
 		if strings.Count(schema, row.Help) < 2 {
@@ -215,7 +233,7 @@ func TestNoOptionBeforeTheUpgrade(t *testing.T) {
 }
 
 func TestEveryOptionFollowsItsOwner(t *testing.T) {
-	r := newOptionRig(t, directory.Level)
+	r := newOptionRigWithCustomer(t)
 	rows := settingstest.Rows()
 	expect := func(when string, kept func(settingstest.Row) bool) {
 		t.Helper()
@@ -264,8 +282,8 @@ func TestInheritedOption(t *testing.T) {
 	accounts := settings.AccountOptions()
 	expect := func(api, console string) {
 		t.Helper()
-		show, _ := optionPages(accounts)
-		r.apis[admin.DomainAdmin].get(apiPath(accounts)).expect(200, api)
+		show, _ := r.optionPages(accounts)
+		r.apis[admin.DomainAdmin].get(r.apiPath(accounts)).expect(200, api)
 		r.consoles[admin.DomainAdmin].get(show).expect(200, "In effect: "+console)
 	}
 	expect(`!"inherited"`, "off (the default)")
@@ -280,7 +298,7 @@ func TestInheritedOption(t *testing.T) {
 func TestConsoleSavesOnlyEditedOptions(t *testing.T) {
 	r := newOptionRig(t, directory.Level)
 	table := settings.AccountOptions()
-	show, save := optionPages(table)
+	show, save := r.optionPages(table)
 	u := r.consoles[admin.Operator].get(show)
 	var form []string
 	for _, m := range regexp.MustCompile(`name="shown_(\w+)" value="([^"]*)"`).FindAllStringSubmatch(u.body, -1) {

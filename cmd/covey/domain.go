@@ -149,9 +149,15 @@ func (c *domainSetCmd) Run(ctx context.Context, io stdio) error {
 	return done(io, c.dataFlags, nil, strings.Join(changes, "\n"))
 }
 
-type domainListCmd struct{ dataFlags }
+type domainListCmd struct {
+	dataFlags
+	Usage bool `help:"Show each domain's storage, accounts and aliases against its plan. If a shard is unreachable, the result is marked incomplete and the exit status is 1."`
+}
 
 func (c *domainListCmd) Run(ctx context.Context, io stdio) error {
+	if c.Usage {
+		return c.listUsage(ctx, io)
+	}
 	list, err := call(ctx, c.dataFlags, ops.DomainList, admin.Empty{})
 	if err != nil {
 		return err
@@ -182,6 +188,7 @@ func (c *domainListCmd) Run(ctx context.Context, io stdio) error {
 			rows[i] = append(rows[i], switchText(d.Colleagues))
 		}
 	}
+	header = addStates(list, header, rows)
 	return io.table(header, rows)
 }
 

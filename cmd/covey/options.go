@@ -81,21 +81,44 @@ func printAccountOptions(io stdio, options admin.Options) {
 
 type domainShowCmd struct {
 	dataFlags
-	Name domainName `arg:"" help:"Domain name."`
+	Name  domainName `arg:"" help:"Domain name."`
+	Usage bool       `help:"Show the storage and the plan even if the domain has no plan, and exit with status 1 if the usage is incomplete."`
 }
 
 func (c *domainShowCmd) Run(ctx context.Context, io stdio) error {
-	found, err := call(ctx, c.dataFlags, ops.DomainSearch, ops.DomainQuery{Only: []string{string(c.Name)}, Limit: 1})
+	q := ops.DomainQuery{Only: []string{string(c.Name)}, Limit: 1, Usage: c.Usage}
+	d, err := c.find(ctx, q)
+	if err == nil && d.Hosted() && !q.Usage {
+		q.Usage = true
+		d, err = c.find(ctx, q)
+	}
 	if err != nil {
 		return err
 	}
-	if len(found.Domains) == 0 {
-		return core.Errorf(core.NotFound, "unknown domain %s: see `covey domain list`", c.Name)
-	}
-	d := found.Domains[0]
 	if c.JSON {
-		return io.json(d)
+		err = io.json(d.Domain)
+	} else {
+		printDomain(io, d)
 	}
+	if err != nil || !c.Usage {
+		return err
+	}
+	return checkComplete([]admin.Domain{d.Domain})
+}
+
+func (c *domainShowCmd) find(ctx context.Context, q ops.DomainQuery) (settings.DomainSummary, error) {
+	found, err := call(ctx, c.dataFlags, ops.DomainSearch, q)
+	if err != nil {
+		return settings.DomainSummary{}, err
+	}
+	if len(found.Domains) == 0 {
+		return settings.DomainSummary{}, core.Errorf(core.NotFound, "unknown domain %s: see `covey domain list`", c.Name)
+	}
+	return settings.DomainSummary{Domain: found.Domains[0]}, nil
+}
+
+// printDomain leaves out the plan and the state unless the domain's usage was measured.
+func printDomain(io stdio, d settings.DomainSummary) {
 	fmt.Fprintf(io.out, "name: %s\naccounts: %d\naliases: %d\n", d.Name, d.Accounts, d.Aliases)
 	if d.AliasOf != "" {
 		fmt.Fprintln(io.out, "alias-of:", d.AliasOf)
@@ -105,7 +128,11 @@ func (c *domainShowCmd) Run(ctx context.Context, io stdio) error {
 	fmt.Fprintln(io.out, "colleagues:", switchText(d.Colleagues))
 	table := settings.DomainOptions()
 	for _, o := range table.Rows {
-		fmt.Fprintf(io.out, "%s: %s\n", o.Flag(), table.Effective(o, d.Options.All()))
+		if !o.OperatorOnly || d.Usage != nil {
+			fmt.Fprintf(io.out, "%s: %s\n", o.Flag(), table.Effective(o, d.Options.All()))
+		}
 	}
-	return nil
+	if d.Usage != nil {
+		fmt.Fprintf(io.out, "usage: %s, %s\nstorage: %s, %s\n", d.AccountsText(), d.AliasesText(), d.UsedText(), d.AssignedText())
+	}
 }

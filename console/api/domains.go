@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -38,14 +39,24 @@ type domain struct {
 	Language         string `json:"language" doc:"The language of notices to users who have not chosen one."`
 	Colleagues       bool   `json:"colleagues" doc:"Whether its users see each other's addresses and busy times, and have each other's invitations filed at once."`
 
+	Usage *domainUsage `json:"usage,omitempty" doc:"Present if the usage parameter is true."`
+
 	Inherited map[string]inheritedOption `json:"inherited,omitempty" doc:"The values that apply instead of the options that it has not set itself."`
 	options   admin.Options
+}
+
+type domainUsage struct {
+	UsedBytes         int64 `json:"used_bytes" doc:"The size of the mail of its accounts, as their quotas count it."`
+	AssignedBytes     int64 `json:"assigned_bytes" doc:"The sum of the quotas of its accounts, which total_quota_bytes limits."`
+	UnlimitedAccounts int64 `json:"unlimited_accounts" doc:"The accounts that have no quota, and add nothing to assigned_bytes."`
+	Incomplete        bool  `json:"incomplete" doc:"A shard was unreachable, so used_bytes may be too low. Repeat the request later."`
 }
 
 func domainOf(d admin.Domain) domain {
 	return domain{
 		Name: d.Name, Accounts: d.Accounts, Aliases: d.Aliases, AliasOf: d.AliasOf, RequireTwoFactor: d.RequireTwoFactor, Language: cmp.Or(d.Language, "en"), Colleagues: d.Colleagues,
 		Inherited: inheritedOptions(settings.DomainOptions(), d.Options.All()), options: d.Options.All(),
+		Usage: (*domainUsage)(d.Usage),
 	}
 }
 
@@ -53,22 +64,36 @@ type domainPath struct {
 	Domain string `path:"domain"`
 }
 
-func (s *Server) listDomains(ctx context.Context, in *Paging) (*response[page[domain]], error) {
+type listDomainsInput struct {
+	Usage bool `query:"usage" doc:"Also measure each domain's storage. The page is incomplete if the usage of one of its domains is."`
+	Paging
+}
+
+func (s *Server) listDomains(ctx context.Context, in *listDomainsInput) (*response[page[domain]], error) {
 	pos, err := in.position()
 	if err != nil {
 		return nil, err
 	}
 	// The extra domain shows whether there is another page.
-	found, err := call(ctx, s, ops.DomainSearch, ops.DomainQuery{After: pos.Key, Limit: in.Limit + 1})
+	found, err := call(ctx, s, ops.DomainSearch, ops.DomainQuery{After: pos.Key, Limit: in.Limit + 1, Usage: in.Usage})
 	if err != nil {
 		return nil, err
 	}
-	return pageOf(convert(found.Domains, domainOf), *in, func(d domain) string { return d.Name })
+	result, err := pageOf(convert(found.Domains, domainOf), in.Paging, func(d domain) string { return d.Name })
+	if err == nil && in.Usage {
+		result.Body.Incomplete = slices.ContainsFunc(result.Body.Items, func(d domain) bool { return d.Usage.Incomplete })
+	}
+	return result, err
 }
 
-func (s *Server) findDomain(ctx context.Context, name string) (domain, error) {
-	name = s.cfg.Control.DomainName(name)
-	found, err := call(ctx, s, ops.DomainSearch, ops.DomainQuery{Only: []string{name}, Limit: 1})
+type getDomainInput struct {
+	Domain string `path:"domain"`
+	Usage  bool   `query:"usage" default:"true" doc:"Measure the domain's storage, which reads all its accounts."`
+}
+
+func (s *Server) findDomain(ctx context.Context, in getDomainInput) (domain, error) {
+	name := s.cfg.Control.DomainName(in.Domain)
+	found, err := call(ctx, s, ops.DomainSearch, ops.DomainQuery{Only: []string{name}, Limit: 1, Usage: in.Usage})
 	if err != nil {
 		return domain{}, err
 	}
@@ -81,8 +106,8 @@ func (s *Server) findDomain(ctx context.Context, name string) (domain, error) {
 	return domain{}, covey.Errorf(covey.NotFound, "unknown domain %.300q", name)
 }
 
-func (s *Server) getDomain(ctx context.Context, in *domainPath) (*response[domain], error) {
-	return respond(s.findDomain(ctx, in.Domain))
+func (s *Server) getDomain(ctx context.Context, in *getDomainInput) (*response[domain], error) {
+	return respond(s.findDomain(ctx, *in))
 }
 
 type newDomain struct {
@@ -114,7 +139,7 @@ func (s *Server) createDomain(ctx context.Context, in *struct{ Body newDomain })
 	if err != nil {
 		return nil, err
 	}
-	d, err := s.findDomain(ctx, in.Body.Name)
+	d, err := s.findDomain(ctx, getDomainInput{Domain: in.Body.Name})
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +216,7 @@ func (s *Server) updateDomain(ctx context.Context, in *updateDomainInput) (*resp
 			return nil, err
 		}
 	}
-	return respond(s.findDomain(ctx, in.Domain))
+	return respond(s.findDomain(ctx, getDomainInput{Domain: in.Domain}))
 }
 
 type dnsRecord struct {

@@ -82,6 +82,8 @@ type Domain struct {
 	Colleagues       bool   `json:"colleagues,omitempty"`         // see ColleaguesRequest
 
 	Options *Options `json:"options,omitempty"` // nil if it has none; a pointer keeps Domain comparable
+
+	Usage *DomainUsage `json:"usage,omitempty"` // only on request
 }
 
 // DomainLanguage is the operation that sets a domain's default language.

@@ -7,6 +7,7 @@ import (
 	"github.com/covey-mail/covey/autoconfig"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/accountdata"
 	"github.com/covey-mail/covey/node/internal/accountstate"
 	"github.com/covey-mail/covey/node/internal/aliases"
@@ -183,12 +184,6 @@ func (s *Server) addSharedServices(cfg Config) {
 }
 
 func (s *Server) addAccountServices(cfg Config) {
-	s.domains = domains.New(domains.Config{
-		Directory:     cfg.Directory,
-		Keys:          cfg.Keys,
-		DNS:           s.dns,
-		SeesInternals: seesInternals,
-	})
 	s.aliases = aliases.New(aliases.Config{
 		Directory:      cfg.Directory,
 		LookupExternal: s.logins.LookupExternal,
@@ -233,6 +228,13 @@ func (s *Server) addAccountServices(cfg Config) {
 		Memory:         cfg.Meetings,
 		LeadsDirectory: s.view.LeadsDirectory,
 		Logger:         s.log,
+	})
+	s.domains = domains.New(domains.Config{
+		Directory:     cfg.Directory,
+		Keys:          cfg.Keys,
+		DNS:           s.dns,
+		Measure:       users.Meter{Users: s.users, ReadIndex: cluster.Patient(cfg.Host, cfg.Table).ReadIndex}.Measure,
+		SeesInternals: seesInternals,
 	})
 	s.imports = importjob.New(cfg.Folder.ID, s.peers)
 	s.hostMail = hostmail.New(hostmail.Config{Directory: cfg.Directory, Pickup: cfg.Pickup, Users: s.users, Peers: s.peers})

@@ -48,6 +48,12 @@ func (s step) onEverything(waits ...action) step {
 	return s
 }
 
+// of names a further step with the same operation.
+func (s step) of(what string) step {
+	s.name += " of " + what
+	return s
+}
+
 // Each round changes its own objects, so that no change is a repetition.
 func (s *site) spare() string { return siteUser(firstSpare + s.round) }
 func (s *site) newAddress(prefix string) string {
@@ -72,6 +78,7 @@ func readOperations() []step {
 		repeated(ops.DomainDNS, admin.DNSRequest{Domain: thirdparty.Domain, Check: true}),
 		repeated(ops.DiagnoseDomains, admin.DiagnoseRequest{Domains: []string{thirdparty.Domain}}),
 		repeated(ops.DomainSearch, ops.DomainQuery{Limit: pageSize}),
+		repeated(ops.DomainSearch, ops.DomainQuery{Only: []string{thirdparty.Domain}, Limit: 1, Usage: true}).of("one domain's usage"),
 		repeated(ops.SummarizeDNS, admin.DiagnoseRequest{Cached: true}).onEverything(),
 		repeated(ops.KeyList, admin.Name{Name: thirdparty.Domain}),
 		repeated(ops.UserShow, subject),
@@ -230,6 +237,10 @@ func settingOperations() []step {
 	link := func(s *site) admin.LinkRequest {
 		return admin.LinkRequest{Address: s.newAddress("invited"), Subject: fmt.Sprint(s.round)}
 	}
+	setOptions := func(what string, texts map[string]string) step {
+		request := func(s *site) admin.DomainRequest { return admin.DomainRequest{Domain: s.newDomain(), Options: texts} }
+		return operation(ops.DomainSet, request).of(what)
+	}
 	setOIDC := operation(ops.OIDCSet, func(s *site) admin.OIDCRequest {
 		return admin.OIDCRequest{Issuer: "https://" + s.relayAddr, ClientID: "covey", Untried: true}
 	})
@@ -263,6 +274,8 @@ func settingOperations() []step {
 		operation(ops.SendingSetLimits, func(s *site) admin.SendLimitsRequest {
 			return admin.SendLimitsRequest{Name: s.newDomain(), Hourly: new(100)}
 		}),
+		setOptions("a plan", map[string]string{"max_accounts": "10", "total_quota": "50GiB", "hourly_recipients": "100"}),
+		setOptions("suspension", map[string]string{"suspended": "on"}),
 		operation(ops.DomainRemove, domainName),
 		operation(ops.DomainRemoveAll, func(s *site) ops.DomainRemoval {
 			return ops.DomainRemoval{Domain: s.newDomain(), Force: true}

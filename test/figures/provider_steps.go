@@ -111,7 +111,7 @@ func consoleSteps() []step {
 	}
 	return slices.Concat(
 		pageSteps("console", oneThing, login, `/cluster /cluster?part=map /cluster/pair /cluster/compact
-			/domains/show?name=DOMAIN /aliases /aliases/new /aliases/show?address=ALIAS /routes
+			/domains/show?name=DOMAIN /domains/show?name=DOMAIN&usage=yes /aliases /aliases/new /aliases/show?address=ALIAS /routes
 			/trace?q=USER /queue /queue/messages?domain=REMOTE /sending /sending/account?address=USER
 			/spam /spam/lists /spam/verdicts /backups /audit /tokens /security /settings
 			/accounts /accounts?domain=DOMAIN /accounts/suggest?q=user0 /accounts/new /accounts/import /accounts/removed

@@ -21,6 +21,7 @@ type DomainQuery struct {
 
 	After string `json:"after,omitempty"` // last name of the previous page
 	Limit int    `json:"limit,omitempty"` // domains to describe
+	Usage bool   `json:"usage,omitempty"` // also measure their storage, which reads all their accounts
 }
 
 // A DomainPage is the result of a DomainQuery, sorted by name.

@@ -11,7 +11,7 @@ import (
 )
 
 // Search returns a page of domains.
-func (s *Service) Search(_ context.Context, q ops.DomainQuery) (ops.DomainPage, error) {
+func (s *Service) Search(ctx context.Context, q ops.DomainQuery) (ops.DomainPage, error) {
 	index := directory.DomainIndex{Directory: s.cfg.Directory}
 	page := ops.DomainPage{Names: s.matching(q)}
 	start, found := slices.BinarySearch(page.Names, q.After)
@@ -28,7 +28,10 @@ func (s *Service) Search(_ context.Context, q ops.DomainQuery) (ops.DomainPage, 
 		}
 	}
 	s.addOptions(page.Domains)
-	return page, nil
+	if !q.Usage {
+		return page, nil
+	}
+	return page, s.cfg.Measure(ctx, page.Domains)
 }
 
 func (s *Service) matching(q ops.DomainQuery) (matches []string) {

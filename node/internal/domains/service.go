@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/dnscheck"
 	"github.com/covey-mail/covey/node/keys"
 )
@@ -16,6 +17,8 @@ type Config struct {
 	Keys      *keys.Keeper
 
 	DNS *dnscheck.Checker
+
+	Measure func(context.Context, []admin.Domain) error // sets their Usage
 
 	SeesInternals func(context.Context) bool // whether a response may name nodes and internal errors
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -43,7 +44,15 @@ func exportedFiles(t *testing.T, dir string) map[string]string {
 func TestExportDomainRoundTrip(t *testing.T) {
 	pagesize.Set(t, 2)
 	from, to := serve(t), serve(t)
-	run := func(args ...string) string { t.Helper(); return ok(t, "", append(args, "--data", from)...) }
+	runOn := func(dir string, args ...string) string { // unlike ok, it allows warnings
+		t.Helper()
+		r := covey(t, "", append(args, "--data", dir)...)
+		if r.code != 0 {
+			t.Fatalf("covey %s: %+v", strings.Join(args, " "), r)
+		}
+		return r.out
+	}
+	run := func(args ...string) string { t.Helper(); return runOn(from, args...) }
 	run("domain", "add", "example.org")
 	run("domain", "add", "example.net", "--alias-of", "example.org")
 	run("domain", "add", "other.example")
@@ -67,7 +76,10 @@ func TestExportDomainRoundTrip(t *testing.T) {
 	run("domain", "set", "example.org", "--pending=on", "--suspended=on")
 
 	first := filepath.Join(t.TempDir(), "first")
-	report := decoded[domainexport.Report](t, "", "export", "EXAMPLE.org", first, "--data", from)
+	var report domainexport.Report
+	if err := json.Unmarshal([]byte(run("export", "EXAMPLE.org", first, "--json")), &report); err != nil {
+		t.Fatal(err)
+	}
 	if report.Accounts != 5 || report.Messages != 5 || report.Aliases != 4 || report.Incomplete != 0 {
 		t.Errorf("report: %+v", report)
 	}
@@ -84,10 +96,10 @@ func TestExportDomainRoundTrip(t *testing.T) {
 	t.Chdir(first)
 	for _, command := range report.Commands {
 		wantText(t, want["README.txt"], command)
-		ok(t, "", append(strings.Fields(command)[1:], "--data", to)...)
+		runOn(to, strings.Fields(command)[1:]...)
 	}
 	second := filepath.Join(t.TempDir(), "second")
-	wantText(t, ok(t, "", "export", "example.org", second, "--data", to), "5 accounts, 4 aliases and 5 messages")
+	wantText(t, runOn(to, "export", "example.org", second), "5 accounts, 4 aliases and 5 messages")
 	got := exportedFiles(t, second)
 	for _, name := range []string{"accounts.csv", "aliases.csv", "mail.csv", "calendars.csv"} {
 		if diff := cmp.Diff(want[name], got[name]); diff != "" {

@@ -84,9 +84,12 @@ func request(batch []Account) admin.ImportRequest {
 	r := admin.ImportRequest{First: first, Lines: make([]string, n)}
 	for _, a := range batch {
 		i := a.Line - first
-		r.Lines[i] = a.Address + " " + a.Secret
-		if a.Secret == "" {
-			r.Lines[i] = a.Address
+		r.Lines[i] = a.Address
+		if strings.HasPrefix(a.Address, "#") { // quote the local part, or the node would skip the line as a comment
+			r.Lines[i] = `"` + strings.Replace(a.Address, "@", `"@`, 1)
+		}
+		if a.Secret != "" {
+			r.Lines[i] += " " + a.Secret
 		}
 		r.Quotas = setAt(r.Quotas, n, i, a.Quota, NoQuota)
 		r.Names = setAt(r.Names, n, i, a.Name, "")

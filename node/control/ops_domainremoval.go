@@ -19,9 +19,9 @@ func domainRemovalOperations(s *Server) []row {
 		LocalQueue:    s.queues.LocalQueue,
 		InSource:      func(ctx context.Context, a covey.Address) bool { return s.logins.LookupExternal(ctx, a).There },
 		SendsHostMail: func(a directory.Account) bool { return pickup.SendsAs(s.cfg.Directory, a) },
-		RemoveAccount: runByName(s, ops.UserRemove),
-		RemoveAlias:   runByName(s, ops.AliasRemove),
-		RemoveDomain:  runByName(s, ops.DomainRemove),
+		UserRemove:    runByName(s, ops.UserRemove),
+		AliasRemove:   runByName(s, ops.AliasRemove),
+		DomainRemove:  runByName(s, ops.DomainRemove),
 	})
 	return []row{newRow(ops.DomainRemoveAll, changesOther, svc.Remove, nil)}
 }

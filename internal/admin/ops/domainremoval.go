@@ -25,6 +25,7 @@ type RemovedDomain struct {
 // A FormerOwnerError rejects bringing back an account that predates its domain, until that is confirmed.
 type FormerOwnerError struct{ Address string }
 
+// Error explains the risk of bringing the account back.
 func (e FormerOwnerError) Error() string {
 	return e.Address + " is from before its domain was added, so it may be a former customer's account: " +
 		"its old password would work again, and the domain's present admins could read its mail"

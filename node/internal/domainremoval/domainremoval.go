@@ -38,7 +38,7 @@ type Config struct {
 	SendsHostMail func(directory.Account) bool
 
 	// These run the operations for a single object as the caller, with their lifecycle steps and audit entries.
-	RemoveAccount, RemoveAlias, RemoveDomain func(ctx context.Context, name string) error
+	UserRemove, AliasRemove, DomainRemove func(ctx context.Context, name string) error
 }
 
 // A Service removes domains. It is safe for concurrent use, also for the same domain.
@@ -136,17 +136,17 @@ func (r *removal) removeAll(ctx context.Context) error {
 
 func (r *removal) removeOnce(ctx context.Context) error {
 	err := r.eachAccountPage(r.domains[0], func(page []directory.Account) error {
-		return removeEach(ctx, page, &r.accounts, func(a directory.Account) error { return r.RemoveAccount(ctx, a.Address.String()) })
+		return removeEach(ctx, page, &r.accounts, func(a directory.Account) error { return r.UserRemove(ctx, a.Address.String()) })
 	})
 	if err != nil {
 		return err
 	}
 	for _, d := range slices.Backward(r.domains) {
 		err := r.eachAliasPage(d, func(page []directory.Alias) error {
-			return removeEach(ctx, page, &r.aliases, func(a directory.Alias) error { return r.RemoveAlias(ctx, a.String()) })
+			return removeEach(ctx, page, &r.aliases, func(a directory.Alias) error { return r.AliasRemove(ctx, a.String()) })
 		})
 		if err == nil && r.exists(d) {
-			err = r.RemoveDomain(ctx, d.Name)
+			err = r.DomainRemove(ctx, d.Name)
 		}
 		if err != nil && !errors.Is(err, covey.NotFound) {
 			return err

@@ -6,7 +6,6 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
-	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/internal/option"
 )
 
@@ -18,14 +17,13 @@ func switchDomain(t *testing.T, dir *directory.Service, domain, name, text strin
 }
 
 func TestSuspendedLoginsAreNotFailures(t *testing.T) {
-	s, dir, _ := open(t, Config{})
-	const user = "dana@unpaid.example"
-	dana := directorytest.Add(t, dir, user, "secret")
-	app, err := s.AddAppPassword(t.Context(), dana, "phone", []string{"imap", "submission"})
+	s, dir, _ := open(t, Config{Delay: -1})
+	const user = "alice@example.org"
+	session, err := s.Password(t.Context(), from("192.0.2.1"), user, "secret") // also creates the SCRAM verifier
 	if err != nil {
 		t.Fatal(err)
 	}
-	session, err := s.Password(t.Context(), from("192.0.2.1"), user, "secret")
+	app, err := s.AddAppPassword(t.Context(), session, "phone", []string{"imap", "submission"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +35,7 @@ func TestSuspendedLoginsAreNotFailures(t *testing.T) {
 		},
 	}
 
-	switchDomain(t, dir, "unpaid.example", option.Suspended, option.On)
+	switchDomain(t, dir, "example.org", option.Suspended, option.On)
 	if err := s.Allowed(t.Context(), session); !errors.Is(err, covey.Denied) {
 		t.Errorf("the session continues: %v", err)
 	}
@@ -52,7 +50,7 @@ func TestSuspendedLoginsAreNotFailures(t *testing.T) {
 		t.Errorf("wrong password: got %v", err)
 	}
 
-	switchDomain(t, dir, "unpaid.example", option.Suspended, "")
+	switchDomain(t, dir, "example.org", option.Suspended, "")
 	for name, logIn := range logins {
 		if _, err := logIn(); err != nil {
 			t.Errorf("%s after the suspension: %v", name, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/option"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 )
@@ -51,8 +52,11 @@ func TestSuspendedMailWaits(t *testing.T) {
 	call(t, n, ops.AliasAdd, admin.Alias{Address: "list@other.example", Targets: []string{"neighbor@outside.example"}})
 	call(t, n, ops.UserSet, admin.UserRequest{Address: "bob@example.org", Forward: &admin.Forwarding{To: &[]string{"forward@outside.example", zoe}}})
 	script := `require \"vacation\"; redirect \"redirect@outside.example\"; keep; vacation \"Away\";`
-	dial(t, n, "managesieve").say(`AUTHENTICATE "PLAIN" "`+plainResponse(aliceAddr, "secret")+`"`, "OK",
-		`PUTSCRIPT "s" "`+script+`"`, "OK", `SETACTIVE "s"`, "OK")
+	replies := converseRaw(t, n, "managesieve", `AUTHENTICATE "PLAIN" "`+plainResponse(aliceAddr, "secret")+`"`,
+		`PUTSCRIPT "s" "`+script+`"`, `SETACTIVE "s"`, "LOGOUT")
+	if strings.Contains(replies, "\nNO") {
+		t.Fatal(replies)
+	}
 	call(t, n, ops.QueueHold, admin.HoldRequest{Hold: true})
 	submit(t, n, "earlier", "queued@outside.example", "reviewed@outside.example")
 
@@ -84,7 +88,9 @@ func TestSuspendedMailWaits(t *testing.T) {
 	})
 	var got []string
 	for _, m := range remote.Mails() {
-		got = append(got, m.To...)
+		for _, to := range m.To {
+			got = append(got, strings.Trim(strings.Fields(to)[0], "<>"))
+		}
 	}
 	slices.Sort(got)
 	want := []string{"forward@outside.example", "member@outside.example", "neighbor@outside.example", "queued@outside.example", "redirect@outside.example"}
@@ -173,7 +179,13 @@ func TestPendingDomainCannotSend(t *testing.T) {
 	logIn(zoe).say("MAIL FROM:<alice@example.org>", rejection, "MAIL FROM:<zoe@example.org>", rejection,
 		"MAIL FROM:<bob@example.org>", "553", // says nothing about another customer
 		"MAIL FROM:<"+zoe+">", "250", "RCPT TO:<"+zoe+">", "250", "DATA", "354", "From: alice@example.org\r\n\r\nhello\r\n.", rejection)
-	dial(t, n, "devices").say("EHLO printer.example.net", "250 ", "MAIL FROM:<alice@example.org>", rejection)
+	_, devices := addr(t, n, "devices")
+	printer, err := mailclient.Server{Addr: devices}.Connect() // dial would expect TLS
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer printer.Close()
+	(&dialogue{t, printer}).say("EHLO printer.example.net", "250 ", "MAIL FROM:<alice@example.org>", rejection)
 	b := browse(t, n, "http")
 	b.logIn(aliceAddr, "secret").expect(t, "Your inbox is empty.")
 	f := b.get("/write").form(t, "subject")

@@ -3,12 +3,15 @@ package node
 import (
 	"encoding/base64"
 	"errors"
+	"io"
+	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
@@ -36,11 +39,28 @@ func plainResponse(user, password string) string {
 	return base64.StdEncoding.EncodeToString([]byte("\x00" + user + "\x00" + password))
 }
 
+// converseRaw sends lines without waiting for replies, and returns all that the server writes. The last
+// line must end the session. Unlike dial, it also works for ManageSieve.
+func converseRaw(t *testing.T, n *Node, service string, lines ...string) string {
+	t.Helper()
+	conn, err := net.Dial(addr(t, n, service))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(time.Minute)) // the next use of conn reports any error
+	_, _ = io.WriteString(conn, strings.Join(lines, "\r\n")+"\r\n")
+	replies, err := io.ReadAll(conn)
+	if err != nil {
+		t.Fatalf("%v after %s", err, replies)
+	}
+	return string(replies)
+}
+
 // loginReplies returns what each protocol replies to a login of Alice that fails.
 func loginReplies(t *testing.T, n *Node, password string) map[string]string {
 	t.Helper()
 	plain := plainResponse(aliceAddr, password)
-	sieve := dial(t, n, "managesieve")
 	b := browse(t, n, "http")
 	dav, err := http.NewRequestWithContext(t.Context(), "PROPFIND", b.base+"/dav/", http.NoBody)
 	dav.SetBasicAuth(aliceAddr, password)
@@ -48,7 +68,7 @@ func loginReplies(t *testing.T, n *Node, password string) map[string]string {
 		"imap":        dial(t, n, "imap").say("a1 LOGIN "+aliceAddr+" "+password, "a1 NO"),
 		"pop3":        dial(t, n, "pop3").say("USER "+aliceAddr, "+OK", "PASS "+password, "-ERR"),
 		"submission":  dial(t, n, "submission").say("EHLO client.example.net", "250 ", "AUTH PLAIN "+plain, "535"),
-		"managesieve": sieve.say(`AUTHENTICATE "PLAIN" "`+plain+`"`, "NO"),
+		"managesieve": converseRaw(t, n, "managesieve", `AUTHENTICATE "PLAIN" "`+plain+`"`, "LOGOUT"),
 		"dav":         b.do(dav, err).text,
 		"webmail":     b.logIn(aliceAddr, password).text,
 		"console":     newConsoleUser(t, n).post("/login", "user", aliceAddr, "password", password).body,

@@ -173,3 +173,18 @@ func TestRemoveDomainInConsoleAndAPI(t *testing.T) {
 	api(admin.TokenRequest{Name: "b", Role: admin.Operator}, "?with_accounts=true").expect(204)
 	api(admin.TokenRequest{Name: "c", Role: admin.Operator}, "?with_accounts=true").expect(404)
 }
+
+func TestRemovePendingDomainWaitsForMailToIt(t *testing.T) {
+	t.Parallel()
+	f := newLeavingTenant(t)
+	call(t, f.n, ops.DomainSet, admin.DomainRequest{Domain: rival, Options: map[string]string{"pending": "on"}})
+	f.submit(aliceAddr, rivalUser)
+	if _, err := try(t, f.n, ops.DomainRemoveAll, ops.DomainRemoval{Domain: rival}); !errors.Is(err, covey.InUse) {
+		t.Fatalf("got %v, want InUse", err)
+	}
+	call(t, f.n, ops.DomainRemoveAll, ops.DomainRemoval{Domain: rival, Force: true})
+	queue, err := f.n.control.OutboundQueue().List(f.as(admin.Operator), admin.OutgoingRequest{To: rival}, 10)
+	if err != nil || len(queue.Messages) != 1 {
+		t.Errorf("the other customer's mail is not queued: %+v, %v", queue, err)
+	}
+}

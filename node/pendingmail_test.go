@@ -124,7 +124,7 @@ func (s *signup) send(service, client, from, to string) int {
 	from, params, _ := strings.Cut(from, " ")
 	s.sent++
 	text := fmt.Sprintf("From: <%s>\nTo: <%s>\nDate: %s\nMessage-ID: <%d@client.example.net>\nSubject: Hello\n\nHello\n.",
-		cmp.Or(from, signupOutsider), to, time.Now().Format(time.RFC1123Z), s.sent)
+		cmp.Or(from, "mailer-daemon@unknown.example"), to, time.Now().Format(time.RFC1123Z), s.sent)
 	for _, line := range append(lines, strings.TrimSpace("MAIL FROM:<"+from+"> "+params), "RCPT TO:<"+to+">", "DATA", text) {
 		if code := c.code(line); code >= 400 {
 			return code

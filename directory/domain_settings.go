@@ -89,8 +89,11 @@ func (st domainStore) put(name string, settings DomainSettings) error {
 
 // removeDomain forgets the settings of a domain that is about to be removed.
 func (st domainStore) removeDomain(name string) error {
-	if err := st.putOptions(name, nil); err != nil {
-		return err
+	if len(st.s.domains[name].options) > 0 { // readers keep the options until the domain is gone, or a pending one would look active
+		st.s.changed |= SettingsChanged
+		if err := st.s.db.exec("DELETE FROM text WHERE name = ?||''", optionsPrefix+name); err != nil {
+			return err
+		}
 	}
 	if st.active() {
 		return st.put(name, DomainSettings{})

@@ -71,7 +71,7 @@ func (s *Service) dropOperatorHolds(ctx context.Context, r *admin.OutgoingReques
 
 // holdOrigins returns who placed each of the holds on current and former users that cover a recipient.
 func (s *Service) holdOrigins(m *storage.OutgoingMessage, rcpt *storage.OutgoingRecipient, former []directory.FormerHold) (origins []directory.HoldOrigin) {
-	for _, id := range outbound.Holders(m, rcpt, s.cfg.Directory.Local) {
+	for _, id := range outbound.Holders(m, rcpt, s.delivers) {
 		if h := s.cfg.Directory.SendHold(id); !h.Since.IsZero() {
 			origins = append(origins, h.By)
 		}

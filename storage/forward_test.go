@@ -1,6 +1,10 @@
 package storage
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/covey-mail/covey/internal/fixedtext"
+)
 
 func TestWaitingAtTheHourlyLimitIsNoAttempt(t *testing.T) {
 	rcpt := OutgoingRecipient{Addressee: Addressee{Forward: Forward{Via: "ann@example.org"}}}
@@ -12,6 +16,18 @@ func TestWaitingAtTheHourlyLimitIsNoAttempt(t *testing.T) {
 		(&AttemptResult{End: PutOff, Reply: step.reply}).apply(new(OutgoingMessage), &rcpt)
 		if rcpt.Tries != step.tries {
 			t.Errorf("step %d: %d attempts, want %d", i, rcpt.Tries, step.tries)
+		}
+	}
+}
+
+// A hold overwrites the reply of a forward that waits for the hourly limit, and must not let it pass uncounted.
+func TestCountedAsForward(t *testing.T) {
+	for reply, want := range map[string]bool{
+		"451 later": true, OverLimitReply: false, fixedtext.AccountReleased: false, fixedtext.DomainResumed: false, "": false,
+	} {
+		first, second := OutgoingRecipient{Tries: 1, Reply: reply}, OutgoingRecipient{Tries: 2, Reply: reply}
+		if first.CountedAsForward() || second.CountedAsForward() != want {
+			t.Errorf("after %q: first attempt %t, second %t", reply, first.CountedAsForward(), second.CountedAsForward())
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/route"
 	"github.com/covey-mail/covey/storage"
@@ -150,7 +151,8 @@ func TestChangeUnderAnotherLeader(t *testing.T) {
 	table := route.NewTable()
 	table.Learn(1, 2, 9)
 	groups := &follower{result: storage.Result{Outgoing: []storage.Selection{{Message: 7, Recipients: []uint32{0}}}}}
-	s := &Service{cfg: Config{Shards: route.NewShards(route.Config{Self: 1, Table: table, Groups: groups}), Logger: slog.New(slog.DiscardHandler)}}
+	shards := route.NewShards(route.Config{Self: 1, Table: table, Groups: groups})
+	s := &Service{cfg: Config{Directory: directorytest.New(t), Shards: shards, Logger: slog.New(slog.DiscardHandler)}}
 	m := letter(7)
 	err := s.changeOne(t.Context(), &admin.OutgoingRequest{Shard: 1, Change: admin.HoldOutgoing}, &m)
 	if want := letter(7).Recipients[:1]; err != nil || !cmp.Equal(m.Recipients, want) {

@@ -105,6 +105,9 @@ type Query struct {
 	// Domains selects only what concerns these local domains. Earlier versions ignore this field.
 	Domains []string `json:"domains,omitempty"`
 
+	// PendingUntil has, for those of Domains that are or were pending, a time by which that has ended.
+	PendingUntil map[string]time.Time `json:"pending_until,omitempty"`
+
 	// Event selects only the entries of this event. Earlier versions ignore this field.
 	Event string `json:"event,omitempty"`
 
@@ -247,7 +250,7 @@ func (m *matcher) entry(line []byte) (_ Entry, wanted bool) {
 	if !m.inPeriod(e.Time) {
 		return e, false
 	}
-	if len(m.Domains) > 0 && !restrict(&e, m.Domains) { // first, so that a search cannot match what is removed
+	if len(m.Domains) > 0 && !restrict(&e, m.visibleDomains(&e)) { // first, so that a search cannot match what is removed
 		return e, false
 	}
 	if len(m.deliveries) > 0 {

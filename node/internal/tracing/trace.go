@@ -34,6 +34,7 @@ func (s *Service) Trace(ctx context.Context, r admin.TraceRequest) (admin.TraceA
 	ctx, cancel := context.WithTimeout(ctx, traceTimeout)
 	defer cancel()
 	q := maillog.Query{Name: r.Name, Since: r.Since, Until: r.Until, Limit: r.Limit, Domains: r.Domains, Event: r.Event}
+	q.PendingUntil = s.pendingUntil(r.Domains)
 	// For an address in another domain, the result would show which aliases deliver to it.
 	if len(r.Domains) == 0 || maillog.InDomains(strings.Trim(r.Name, "<> "), r.Domains) {
 		q.Also = s.aliasNames(r.Name)

@@ -138,6 +138,9 @@ func (v *request) showDomain() (err error) {
 		return err
 	}
 	page.Required, page.Optional, page.Notes = describeRecords(dns.Records), describeRecords(dns.Optional), dns.Notes
+	if dns.Activation != nil {
+		page.Notes = append([]string{dns.Activation.Message}, page.Notes...)
+	}
 	for _, r := range dns.Records {
 		if r.Unknown {
 			page.Unknown++

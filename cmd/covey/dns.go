@@ -114,6 +114,9 @@ func printChecked(io stdio, a admin.DNSAnswer) {
 			fmt.Fprintf(io.out, "todo   %-12s  %s: %s\n       %s\n", r.Purpose, r.Name, r.ToDo, r.ZoneLine())
 		}
 	}
+	if a.Activation != nil {
+		fmt.Fprintf(io.out, "\n%s\n", a.Activation.Message)
+	}
 	for _, n := range a.Notes {
 		fmt.Fprintf(io.err, "\nNote: %s.\n", n)
 	}

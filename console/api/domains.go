@@ -258,6 +258,9 @@ func (s *Server) listRecords(ctx context.Context, in *listRecordsInput) (*respon
 	for i := range a.Records {
 		list[i].Required = true
 	}
+	if a.Activation != nil {
+		a.Notes = append([]string{a.Activation.Message}, a.Notes...)
+	}
 	result, err := pageOf(list, in.Paging, func(r dnsRecord) string { return r.Name + " " + r.Type + " " + r.Purpose })
 	if err == nil {
 		result.Body.Notes = a.Notes

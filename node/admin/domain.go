@@ -45,6 +45,15 @@ type DNSAnswer struct {
 
 	// Optional are the records for MTA-STS and the setup of mail clients. Mail works without them.
 	Optional []DNSRecord `json:"optional,omitempty"`
+
+	Activation *Activation `json:"activation,omitempty"` // with Check, for a pending domain
+}
+
+// An Activation says whether an operator can activate a pending domain.
+type Activation struct {
+	MX      bool   `json:"mx"`      // its preferred MX is this cluster
+	Ready   bool   `json:"ready"`   // one of its DKIM keys is published too
+	Message string `json:"message"` // the state and the next step
 }
 
 // A DNSRecord is a record to publish.

@@ -91,6 +91,10 @@ func (d *Doctor) CheckDomainCount(n int) {
 
 // CheckRecords reports the checked records of a domain. It returns false if every lookup failed.
 func (d *Doctor) CheckRecords(domain string, a admin.DNSAnswer) bool {
+	if a.Activation != nil {
+		d.addPending(domain, a)
+		return true
+	}
 	if !d.addRecords(domain, a.Records) {
 		return false
 	}
@@ -104,6 +108,17 @@ func (d *Doctor) CheckRecords(domain string, a admin.DNSAnswer) bool {
 			"see `covey domain dns "+domain+" --check`")
 	}
 	return true
+}
+
+// addPending reports a pending domain, whose records are expected to lead elsewhere. Those of the nodes
+// must be correct anyway.
+func (d *Doctor) addPending(domain string, a admin.DNSAnswer) {
+	if a.Activation.MX {
+		d.Add("dns", admin.FindingWarning, a.Activation.Message, "see `covey domain dns "+domain+" --check`")
+	} else {
+		d.Add("dns", admin.FindingOK, a.Activation.Message, "")
+	}
+	d.addRecords(domain, slices.DeleteFunc(slices.Clone(a.Records), func(r admin.DNSRecord) bool { return r.Purpose != string(publish.PTR) }))
 }
 
 // checkHostSPF reports the SPF records of the nodes' host names. The findings do not name the domain, so

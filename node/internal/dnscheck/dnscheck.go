@@ -124,6 +124,9 @@ func (c *Checker) Records(ctx context.Context, r admin.DNSRequest) (a admin.DNSA
 			a.Optional = append(a.Optional, out)
 		}
 	}
+	if r.Check && (directory.Hosting{Directory: c.cfg.Directory}).Pending(r.Domain) {
+		a.Activation = activation(ctx, dns, p, a.Records)
+	}
 	if r.Check && !errors.Is(ctx.Err(), context.Canceled) {
 		c.cache.store(c.cfg.Directory.DomainName(r.Domain), a)
 	}

@@ -27,7 +27,12 @@ const (
 // reportCache caches the result of the last check of each domain. The zero value is ready to use.
 type reportCache struct {
 	mu       sync.Mutex // guards byDomain
-	byDomain map[string]admin.DomainReport
+	byDomain map[string]cachedReport
+}
+
+type cachedReport struct {
+	admin.DomainReport
+	pending bool // the domain was pending, so its records were not required
 }
 
 // store keeps what is wrong with a domain's checked records. Admins of every role read the result.
@@ -43,12 +48,14 @@ func (c *reportCache) store(domain string, a admin.DNSAnswer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byDomain == nil {
-		c.byDomain = make(map[string]admin.DomainReport)
+		c.byDomain = make(map[string]cachedReport)
 	}
-	c.byDomain[domain] = admin.DomainReport{Report: d.Report, Domain: domain, Checked: time.Now(), Failed: !answered || len(a.Records) < all && !wrong}
+	pending := a.Activation != nil
+	failed := !answered || len(a.Records) < all && !wrong && !pending
+	c.byDomain[domain] = cachedReport{admin.DomainReport{Report: d.Report, Domain: domain, Checked: time.Now(), Failed: failed}, pending}
 }
 
-func (c *reportCache) load(domain string) (admin.DomainReport, bool) {
+func (c *reportCache) load(domain string) (cachedReport, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r, ok := c.byDomain[domain]
@@ -69,12 +76,14 @@ func (c *reportCache) prune(sorted []string) {
 	}
 }
 
-// report returns a domain's cached result, unless the domain has been removed or added again since.
+// report returns a domain's cached result, unless the domain has since been removed, added again,
+// activated or made pending.
 func (c *Checker) report(domain string) admin.DomainReport {
 	if r, ok := c.cache.load(domain); ok {
 		d, local := directory.DomainIndex{Directory: c.cfg.Directory}.Lookup(domain)
-		if local && !r.Checked.Before(d.Created) {
-			return r
+		pending := directory.Hosting{Directory: c.cfg.Directory}.Pending(domain)
+		if local && !r.Checked.Before(d.Created) && r.pending == pending {
+			return r.DomainReport
 		}
 	}
 	return admin.DomainReport{Domain: domain}

@@ -111,6 +111,9 @@ func (s *Service) Invite(ctx context.Context, by directory.Issuer, r admin.Invit
 	if err != nil {
 		return admin.Invitation{}, err
 	}
+	if a.ID == 0 {
+		a.Address = addr
+	}
 	to, err := s.recipient(a, r.To, b.site)
 	if err != nil {
 		return admin.Invitation{}, err

@@ -17,17 +17,20 @@ import (
 )
 
 // recipient parses the address to which an account's link is to be mailed, which may be empty. The
-// account is the zero value if it has yet to be created.
+// account has only an address if it has yet to be created.
 func (s *Service) recipient(a directory.Account, text string, at site) (covey.Address, error) {
 	if text == "" {
 		return covey.Address{}, nil
 	}
 	to, err := covey.ParseAddress(text)
+	hosting := directory.Hosting{Directory: s.dir}
 	switch {
 	case err != nil:
 		return to, covey.Errorf(covey.Invalid, "cannot mail the link to %.100q: expected one email address", text)
-	case s.dir.Local(s.dir.DomainName(to.Domain)): // it could be a list, a shared mailbox, or the account itself
+	case hosting.Delivers(to.Domain): // it could be a list, a shared mailbox, or the account itself
 		return to, covey.Errorf(covey.Invalid, "the link can be mailed only to an outside address, and %s is on this server", to)
+	case hosting.Pending(a.Address.Domain):
+		return to, covey.Errorf(covey.Conflict, "domain %s is pending and cannot send mail yet; copy the link instead", a.Address.Domain)
 	case at.localOnly:
 		return to, covey.Errorf(covey.Conflict, "the invitation was not sent: %s", localOnlyText)
 	case s.dir.SendHold(a.ID).Active():

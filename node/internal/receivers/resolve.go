@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/hostport"
 	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/internal/receiver"
@@ -42,7 +43,7 @@ func (s *Service) resolve(ctx context.Context, typed string) (string, error) {
 	if err != nil {
 		return "", covey.Errorf(covey.Invalid, "%.80q is not a domain, an MX host, the smarthost or a route", typed)
 	}
-	if s.cfg.Directory.Local(domain) {
+	if (directory.Hosting{Directory: s.cfg.Directory}).Delivers(domain) {
 		return "", covey.Errorf(covey.Invalid, "%s is a local domain, not a receiver of outbound mail", domain)
 	}
 	if route, ok := s.cfg.Directory.Routes().ForDomain(routing.Recipient, domain); ok {

@@ -40,10 +40,15 @@ func (s *Service) Test(ctx context.Context, q admin.RouteQuery) (admin.RoutePath
 		return admin.RoutePath{}, err
 	}
 	x, err := e.dir.Expand(ctx, to)
-	switch remote := !e.dir.Local(to.Domain); {
+	hosting := directory.Hosting{Directory: e.dir}
+	remote := !e.dir.Local(to.Domain) || hosting.Pending(to.Domain) && !sender.IsZero()
+	switch {
 	case remote && sender.IsZero():
 		e.add(q.To, "", "rejected: only an account or a device may send to other domains")
 	case remote:
+		if hosting.Pending(to.Domain) {
+			e.add(q.To, "", "is treated as external, because its domain is pending")
+		}
 		e.remote(e.senderDomain(sender), to, "sent")
 		e.journals(sender.Domain)
 	case errors.Is(err, covey.NotFound):
@@ -73,6 +78,10 @@ func (e *explanation) sender(ctx context.Context, q admin.RouteQuery) (none cove
 	from, err := covey.ParseSender(q.From)
 	if err != nil && q.From != "" && q.From != "<>" {
 		return none, err
+	}
+	if q.Client == "" && (directory.Hosting{Directory: e.dir}).Pending(from.Domain) {
+		e.add(q.From, "", "arrives from another server, because its domain is pending and cannot send from here")
+		return none, nil
 	}
 	if q.Client == "" {
 		if owners, _ := e.dir.Owners(ctx, from); len(owners) > 0 {

@@ -60,7 +60,7 @@ func (p *plan) checkInvitation(ctx context.Context, a *account, r admin.InviteRe
 	}
 	if r.To != "" {
 		to := p.canonical(r.To)
-		if p.isLocal(to.Domain) {
+		if p.isLocal(to.Domain) && !(directory.Hosting{Directory: p.Directory}).Pending(to.Domain) {
 			return errors.New("the link can be mailed only to an external address")
 		}
 		if _, err := p.Delivery.Outside(a.current.ID, to, 0); err != nil {

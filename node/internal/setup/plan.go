@@ -55,6 +55,7 @@ func newPlan(ctx context.Context, a *Applier, r setupfile.Request, past *history
 	}
 	doc := r.Document
 	others, loginDomain := p.cutLoginDomain(doc)
+	others, postmaster := p.cutPostmaster(ctx, others)
 	if err := p.planSettings(ctx, others); err != nil {
 		return nil, err
 	}
@@ -67,6 +68,7 @@ func newPlan(ctx context.Context, a *Applier, r setupfile.Request, past *history
 	applications, otherRoutes := cutApplications(doc.Routes) // an alias may lead to an application
 	p.planRoutes(ctx, applications)
 	p.planAliases(ctx, doc.Aliases)
+	p.planPostmaster(ctx, postmaster)
 	p.planRoutes(ctx, otherRoutes)
 	if doc.Backup != nil {
 		p.planBackup(ctx, doc.Backup)

@@ -10,6 +10,8 @@ type Dangling struct {
 	Patterns     []string `json:"patterns,omitempty"`      // the first aliases and accounts whose addresses look like patterns
 	MorePatterns int      `json:"more_patterns,omitempty"` // the number of patterns that were left out
 
+	NoPostmaster bool `json:"no_postmaster,omitempty"` // the cluster has customers, and the postmaster setting names nobody
+
 	References []DanglingReference `json:"references"`
 	More       int                 `json:"more,omitempty"` // the number of references that were left out
 }

@@ -40,8 +40,9 @@ func changeOwnSenders(ctx context.Context, d *scope, r admin.SendersRequest, op 
 
 // alias removes the targets in other domains, which an operator may have added.
 func (d *scope) alias(a admin.Alias) admin.Alias {
-	a.Targets = slices.DeleteFunc(a.Targets, d.foreign)
-	a.Missing = slices.DeleteFunc(a.Missing, d.foreign)
+	hidden := d.foreignIn(a.Address)
+	a.Targets = slices.DeleteFunc(a.Targets, hidden)
+	a.Missing = slices.DeleteFunc(a.Missing, hidden)
 	a.Removed = slices.DeleteFunc(a.Removed, d.foreign)
 	a.Matching = slices.DeleteFunc(a.Matching, d.foreign)
 	a.Senders = slices.DeleteFunc(a.Senders, d.foreign)
@@ -80,7 +81,8 @@ func (d *scope) changeAlias(ctx context.Context, name string) error {
 		return err
 	}
 	a, err := d.s.aliases.Alias(ctx, name)
-	if slices.ContainsFunc(slices.Concat(a.Targets, a.Missing, a.Senders, a.MissingSenders), d.foreign) {
+	hiddenTarget := slices.ContainsFunc(slices.Concat(a.Targets, a.Missing), d.foreignIn(name))
+	if hiddenTarget || slices.ContainsFunc(slices.Concat(a.Senders, a.MissingSenders), d.foreign) {
 		return covey.Errorf(covey.Denied, "%w", covey.Bound("only an operator can change this alias"))
 	} else if admin.NotFound(err) {
 		return nil
@@ -89,7 +91,7 @@ func (d *scope) changeAlias(ctx context.Context, name string) error {
 }
 
 func changeOwnAlias(ctx context.Context, d *scope, r admin.Alias, op Operation[admin.Alias, admin.Done]) (admin.Done, error) {
-	if err := cmp.Or(d.changeAlias(ctx, r.Address), d.targets(r.Targets), d.targets(r.Senders), d.targets(r.Except)); err != nil {
+	if err := cmp.Or(d.changeAlias(ctx, r.Address), d.targetsOf(r.Address, r.Targets), d.targets(r.Senders), d.targets(r.Except)); err != nil {
 		return admin.Done{}, err
 	}
 	return op(ctx, r)

@@ -66,7 +66,7 @@ func (d *scope) leave(ctx context.Context, r admin.LeaveRequest) error {
 		err = errNotAllowed
 	}
 	if err == nil && r.Forward != nil {
-		err = d.targets(*r.Forward)
+		err = d.targetsOf(r.Address, *r.Forward)
 	}
 	if err == nil && r.CopyTo != "" {
 		err = d.changeAddress(ctx, r.CopyTo)

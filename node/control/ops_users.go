@@ -42,8 +42,9 @@ func (d *scope) user(u admin.User) admin.User {
 	u.Leader = ""
 	u.Host = ""
 	if u.Forward != nil {
-		*u.Forward.To = slices.DeleteFunc(*u.Forward.To, d.foreign)
-		u.Forward.SetMissingTargets(slices.DeleteFunc(u.Forward.MissingTargets(), d.foreign))
+		hidden := d.foreignIn(u.Address)
+		*u.Forward.To = slices.DeleteFunc(*u.Forward.To, hidden)
+		u.Forward.SetMissingTargets(slices.DeleteFunc(u.Forward.MissingTargets(), hidden))
 	}
 	return u
 }
@@ -75,7 +76,7 @@ func changeOwnUser(ctx context.Context, d *scope, r admin.UserRequest, op Operat
 	}
 	err := check(ctx, r.Address)
 	if err == nil && r.Forward != nil && r.Forward.To != nil {
-		err = d.targets(*r.Forward.To)
+		err = d.targetsOf(r.Address, *r.Forward.To)
 	}
 	if err != nil {
 		return admin.User{}, err

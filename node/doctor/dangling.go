@@ -36,6 +36,10 @@ func (d *Doctor) CheckDangling(list admin.Dangling, err error) {
 		}
 		d.Add("aliases", admin.FindingWarning, place+state, fix)
 	}
+	if list.NoPostmaster {
+		d.Add("aliases", admin.FindingWarning, "the cluster has no postmaster of its own, so a customer may receive the mail for postmaster at the nodes' host names",
+			"covey cluster set --postmaster ADDRESS")
+	}
 	for _, text := range list.LargeLists {
 		d.Add("aliases", admin.FindingWarning, text, "disable or remove unused accounts, or replace the list with several smaller ones")
 	}

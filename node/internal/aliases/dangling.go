@@ -39,6 +39,8 @@ func (s *Service) Dangling(ctx context.Context, _ admin.Empty) (admin.Dangling, 
 	if err == nil {
 		list.Patterns, list.MorePatterns, err = s.patterns(ctx)
 	}
+	dir := s.cfg.Directory
+	list.NoPostmaster = !directory.NodePostmaster{Directory: dir}.Named() && directory.Hosting{Directory: dir}.HasCustomers()
 	return list, err
 }
 

@@ -120,7 +120,7 @@ func (s *Service) EditSenders(edit directory.AliasEdit) func(context.Context, ad
 }
 
 // AliasMembers returns a page of an alias's members. For a domain admin, those in other domains are
-// neither listed nor counted.
+// neither listed nor counted, unless they were added as external addresses.
 func (s *Service) AliasMembers(ctx context.Context, r admin.MembersRequest) (page admin.Members, err error) {
 	dir := s.cfg.Directory
 	addr, err := naming.ParseAlias(r.Address)
@@ -132,8 +132,15 @@ func (s *Service) AliasMembers(ctx context.Context, r admin.MembersRequest) (pag
 		return page, err
 	}
 	hidden := s.cfg.HiddenFrom(ctx)
-	list = slices.DeleteFunc(list, func(m directory.Member) bool { return hidden(m.Address) })
-	for _, m := range list {
+	plain, err := directory.Hosting{Directory: dir}.PlainTargets(addr)
+	if err != nil {
+		return page, err
+	}
+	list = slices.DeleteFunc(list, func(m directory.Member) bool { return hidden(m.Address) && !plain[m.Address.Key()] })
+	for i, m := range list {
+		if hidden(m.Address) { // its name belongs to another customer
+			list[i].Account = 0
+		}
 		if !m.Missing {
 			page.Total++
 		}
@@ -162,20 +169,25 @@ func (s *Service) AliasMembers(ctx context.Context, r admin.MembersRequest) (pag
 		page.Members = append(page.Members, admin.Member{
 			Address:   naming.Alias(m.Address),
 			Name:      name,
-			Kind:      s.memberKind(m),
+			Kind:      s.memberKind(m, addr.Domain, hidden),
 			Automatic: m.Automatic,
 		})
 	}
 	return page, nil
 }
 
-func (s *Service) memberKind(m directory.Member) admin.MemberKind {
+// memberKind describes a member of an alias in the given domain.
+func (s *Service) memberKind(m directory.Member, domain string, hidden func(covey.Address) bool) admin.MemberKind {
+	dir := s.cfg.Directory
+	pending := directory.Hosting{Directory: dir}.Pending(m.Address.Domain) && m.Address.Domain != dir.DomainName(domain)
 	switch {
 	case m.Missing:
 		return admin.MemberMissing
+	case pending, hidden(m.Address):
+		return admin.MemberExternal
 	case m.Account != 0:
 		return admin.MemberAccount
-	case s.cfg.Directory.Local(m.Address.Domain):
+	case dir.Local(m.Address.Domain):
 		return admin.MemberAlias
 	}
 	return admin.MemberExternal

@@ -18,7 +18,11 @@ func (s *Service) AddDomain(ctx context.Context, name string) error {
 
 // RemoveDomain removes a domain that has no accounts or aliases.
 func (s *Service) RemoveDomain(ctx context.Context, name string) error {
+	stored := s.cfg.Directory.DomainName(name)
 	err := s.cfg.Directory.RemoveDomain(ctx, name)
+	if err == nil {
+		s.reportBroken(ctx, stored)
+	}
 	if errors.Is(err, covey.NotFound) {
 		err = errUnknownDomain(name)
 	}

@@ -276,9 +276,9 @@ func readSetAccount(r *wire.Reader) SetAccount {
 	return SetAccount{Address: readAddress(r), Quota: readOptional(r, readQuota), Disabled: readOptional(r, (*wire.Reader).Bool)}
 }
 
-func (c SetAccount) apply(s *State) (any, error) { return c.applyAt(s, time.Time{}) }
+func (c SetAccount) apply(s *State) (any, error) { return setAccountAt{SetAccount: c}.apply(s) }
 
-func (c SetAccount) applyAt(s *State, now time.Time) (any, error) {
+func (c setAccountAt) apply(s *State) (any, error) {
 	current, err := s.read(c.Address)
 	if err != nil {
 		return nil, err
@@ -299,7 +299,7 @@ func (c SetAccount) applyAt(s *State, now time.Time) (any, error) {
 		if rejection, err := plans.check(quotaChange(c.Address.Domain, oldQuota, quota)); rejection != nil || err != nil {
 			return rejection, err
 		}
-		if err := (quotaUpdate{a.Account, quota, now}).keepFormer(s); err != nil {
+		if err := (formerQuotaStore{s}).record(a.Account, quota, c.Time); err != nil {
 			return nil, err
 		}
 	}

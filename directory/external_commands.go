@@ -74,7 +74,7 @@ func (s *State) putAccount(current row, a NewAccount, d domain, template Account
 	if a.Quota != DefaultQuota {
 		updated.Quota = a.Quota
 	}
-	if err := (quotaUpdate{old.Account, updated.Quota, template.Created}).keepFormer(s); err != nil {
+	if err := (formerQuotaStore{s}).record(old.Account, updated.Quota, template.Created); err != nil {
 		return result, err
 	}
 	result.Account = old.ID

@@ -53,27 +53,24 @@ func (d DeletedMail) Limit(id covey.AccountID, quota int64) int64 {
 	return retentionLimit(quota, control, s.now(), s.Settings().KeepDeleted)
 }
 
-// A quotaUpdate is a change of an account's quota.
-type quotaUpdate struct {
-	before Account
-	quota  int64
-	time   time.Time // zero if the command has none
-}
+// A formerQuotaStore stores the formerQuota of accounts. The caller must hold State.mu.
+type formerQuotaStore struct{ s *State }
 
-// keepFormer stores a formerQuota if the quota is lowered. It must be called before readers can see the
-// new quota.
-func (u quotaUpdate) keepFormer(s *State) error {
-	lowered := u.quota != 0 && (u.before.Quota == 0 || u.quota < u.before.Quota)
-	if !lowered || u.time.IsZero() || s.meta.keepDeleted == 0 || !feature.Plans.On(s.meta.level) {
+// record stores a formerQuota if an account's new quota is lower, and the command has a time. It must be
+// called before readers can see the new quota.
+func (st formerQuotaStore) record(a Account, quota int64, now time.Time) error {
+	s := st.s
+	lowered := quota != 0 && (a.Quota == 0 || quota < a.Quota)
+	if !lowered || now.IsZero() || s.meta.keepDeleted == 0 || !feature.Plans.On(s.meta.level) {
 		return nil
 	}
-	list, err := s.db.authenticators(u.before.ID)
+	list, err := s.db.authenticators(a.ID)
 	if err != nil {
 		return err
 	}
 	was := (&Credentials{Authenticators: list}).controlValue(formerQuotaControl)
-	former := formerQuota{retentionLimit(u.before.Quota, was, u.time, s.meta.keepDeleted), u.time}
-	_, err = SetAuthenticator{Account: u.before.ID, Authenticator: Authenticator{accountControl, formerQuotaControl, former.encode()}, Was: was}.apply(s)
+	former := formerQuota{retentionLimit(a.Quota, was, now, s.meta.keepDeleted), now}
+	_, err = SetAuthenticator{Account: a.ID, Authenticator: Authenticator{accountControl, formerQuotaControl, former.encode()}, Was: was}.apply(s)
 	return err
 }
 
@@ -98,5 +95,3 @@ func (c setAccountAt) encode(b []byte) []byte { return appendTime(c.SetAccount.e
 func readSetAccountAt(r *wire.Reader) setAccountAt {
 	return setAccountAt{readSetAccount(r), readTime(r)}
 }
-
-func (c setAccountAt) apply(s *State) (any, error) { return c.applyAt(s, c.Time) }

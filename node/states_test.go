@@ -57,7 +57,7 @@ var stateTable = []accountState{
 		"share delegate forward leave device hostmail": onceLifted,
 	}},
 	{"pending", (*stateCase).makePending, takesEffect, stateExceptions{
-		"forward leave device hostmail": onceActive,
+		"forward leave device hostmail journal": onceActive,
 	}},
 	{"migrating", (*stateCase).startImport, takesEffect, stateExceptions{
 		"password enable invite invite-all role link": onceImported,

@@ -176,7 +176,8 @@ func TestPendingDomainCannotSend(t *testing.T) {
 		return d
 	}
 	logIn(aliceAddr).say("MAIL FROM:<alice@example.org>", rejection, "MAIL FROM:<>", rejection, "MAIL FROM:<any@example.org>", rejection)
-	logIn(zoe).say("MAIL FROM:<alice@example.org>", rejection, "MAIL FROM:<zoe@example.org>", rejection,
+	logIn(zoe).say("MAIL FROM:<alice@example.org>", rejection,
+		"MAIL FROM:<zoe@example.org>", "553", // an alias in a pending domain has no owners
 		"MAIL FROM:<bob@example.org>", "553", // says nothing about another customer
 		"MAIL FROM:<"+zoe+">", "250", "RCPT TO:<"+zoe+">", "250", "DATA", "354", "From: alice@example.org\r\n\r\nhello\r\n.", rejection)
 	_, devices := addr(t, n, "devices")

@@ -82,6 +82,8 @@ func (s *Service) consequence(a directory.Account, use Use, e effect) string {
 	switch {
 	case e.hasAny(removesLater):
 		return use.afterRemoval()
+	case use == Archive && e.hasAny(needsReports) && s.hosting().Pending(a.Address.Domain):
+		return "reports on other domains follow the MX record until its domain is activated"
 	case use == Archive:
 		return archiveConsequence(a, e)
 	case !e.hasAny(stopsSending | startsSending):

@@ -165,7 +165,7 @@ DIST ?= dist
 packages:
 	set -e; for arch in $(ARCHES); do deploy/package/build $(VERSION) $$arch $(abspath $(DIST)); done
 
-# The same files, but reproducible and with checksums. See docs/internals/releasing.md.
+# The same files, but reproducible and with checksums. See docs/contributing.md#releasing.
 release:
 	deploy/package/release $(VERSION) $(abspath $(DIST)) $(ARCHES)
 

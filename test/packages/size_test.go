@@ -12,7 +12,7 @@ import (
 	"testing/fstest"
 )
 
-// maxImageSize is explained under "Size" in docs/internals/releasing.md.
+// maxImageSize is explained under "Image size" in docs/contributing.md.
 const maxImageSize = 85 << 20
 
 // checkImageSize adds up the files that the Dockerfile copies, so it needs no Docker engine.

@@ -22,7 +22,7 @@ type NodePostmaster struct{ Directory *Service }
 // Get returns the current address, or "" if none is set or its account or alias is gone.
 func (p NodePostmaster) Get() string {
 	s := p.Directory.state
-	to, exists, _ := s.destination(s.nodePostmaster()) // a failed directory has none
+	to, exists, _ := s.destination(postmasterStore{s}.nodePostmaster()) // a failed directory has none
 	if !exists || to.IsZero() {
 		return ""
 	}
@@ -56,7 +56,7 @@ func (p NodePostmaster) Set(ctx context.Context, address string) error {
 	if len(x.Restricted) > 0 {
 		return covey.Errorf(covey.Invalid, "%s cannot be the postmaster, because it accepts mail only from its members or named senders", to)
 	}
-	r, err := dir.state.bindNow(speller{dir.state}.storedTarget(to))
+	r, err := postmasterStore{dir.state}.bindNow(speller{dir.state}.storedTarget(to))
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,9 @@ func (p NodePostmaster) Named() bool {
 
 // FallbackDomain returns the domain whose postmaster gets the mail if the settings reach nobody, or "" if all
 // domains are pending.
-func (p NodePostmaster) FallbackDomain() string { return p.Directory.state.postmasterDomain() }
+func (p NodePostmaster) FallbackDomain() string {
+	return postmasterStore{p.Directory.state}.postmasterDomain()
+}
 
 // HasCustomers reports whether any domain has a plan, or is pending or suspended. It reads all domains.
 func (h Hosting) HasCustomers() bool {
@@ -86,10 +88,14 @@ func (h Hosting) HasCustomers() bool {
 
 func (d domain) isCustomer() bool { return d.pending() || d.suspended() || d.plan().IsSet() }
 
+// A postmasterStore reads and updates the NodePostmaster.
+type postmasterStore struct{ s *State }
+
 // postmasterDomain returns the domain whose postmaster is the NodePostmaster, or else the alphabetically first,
 // but none that is pending. It prefers those that have accounts, and then those of no customer.
-func (s *State) postmasterDomain() string {
-	named := s.nodePostmaster()
+func (st postmasterStore) postmasterDomain() string {
+	s := st.s
+	named := st.nodePostmaster()
 	if d, ok := s.domain(named.to.Domain); ok && !d.pending() && named.to.Local == postmaster {
 		return named.to.Domain
 	}
@@ -100,7 +106,7 @@ func (s *State) postmasterDomain() string {
 		case !ok || d.pending():
 		case d.accounts == 0:
 			empty = cmp.Or(empty, name)
-		case d.isCustomer() || s.isAliasOfCustomer(name):
+		case d.isCustomer() || st.isAliasOfCustomer(name):
 			customer = cmp.Or(customer, name)
 		default:
 			return name
@@ -109,7 +115,8 @@ func (s *State) postmasterDomain() string {
 	return cmp.Or(customer, empty)
 }
 
-func (s *State) isAliasOfCustomer(name string) bool {
+func (st postmasterStore) isAliasOfCustomer(name string) bool {
+	s := st.s
 	_, catchAll, _ := s.lookupAlias(covey.Address{Domain: name}) // the caller's next lookup reports an error
 	primary, _ := s.domain(aliasedDomain(catchAll.targets))
 	return primary.isCustomer()
@@ -117,7 +124,7 @@ func (s *State) isAliasOfCustomer(name string) bool {
 
 // nodePostmaster expands the NodePostmaster, and reports whether that reaches anyone.
 func (r *resolver) nodePostmaster() (found bool, err error) {
-	to, exists, err := r.state.destination(r.state.nodePostmaster())
+	to, exists, err := r.state.destination(postmasterStore{r.state}.nodePostmaster())
 	if d, local := r.state.domain(to.Domain); !exists || !local || d.pending() {
 		return false, err
 	}
@@ -127,7 +134,8 @@ func (r *resolver) nodePostmaster() (found bool, err error) {
 }
 
 // bindNow returns a reference to what an address stands for. It must not be called by a command.
-func (s *State) bindNow(to covey.Address) (reference, error) {
+func (st postmasterStore) bindNow(to covey.Address) (reference, error) {
+	s := st.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.checkOpen(); err != nil {
@@ -142,7 +150,8 @@ func (r reference) text() string {
 }
 
 // nodePostmaster returns the zero reference if the setting is missing or malformed.
-func (s *State) nodePostmaster() (r reference) {
+func (st postmasterStore) nodePostmaster() (r reference) {
+	s := st.s
 	s.viewMu.Lock()
 	text := s.texts[nodePostmasterText]
 	s.viewMu.Unlock()
@@ -159,8 +168,9 @@ func (s *State) nodePostmaster() (r reference) {
 	return r
 }
 
-func (s *State) rewriteNodePostmaster(f rewrite) error {
-	old := s.nodePostmaster()
+func (st postmasterStore) rewriteNodePostmaster(f rewrite) error {
+	s := st.s
+	old := st.nodePostmaster()
 	if old.to.IsZero() {
 		return nil
 	}
@@ -173,8 +183,9 @@ func (s *State) rewriteNodePostmaster(f rewrite) error {
 }
 
 // releaseNodePostmaster clears the setting if it is in a domain that is being removed.
-func (s *State) releaseNodePostmaster(domain string) error {
-	if s.nodePostmaster().to.Domain != domain {
+func (st postmasterStore) releaseNodePostmaster(domain string) error {
+	s := st.s
+	if st.nodePostmaster().to.Domain != domain {
 		return nil
 	}
 	_, err := SetText{Name: nodePostmasterText}.apply(s)

@@ -164,7 +164,7 @@ func (s *State) isLocal(addr covey.Address) bool {
 // inspect returns the current state of a reference.
 func (v view) inspect(r reference) (Target, error) {
 	t, local := Target{Address: r.to}, v.state.isLocal(r.to)
-	if r.anyOwner() && (!local || r.to.Local == "") || v.state.followsMX(r) {
+	if r.anyOwner() && (!local || r.to.Local == "") || (pendingRule{v.state}).isExternal(r) {
 		return t, nil
 	}
 	e, err := v.designate(r.to)

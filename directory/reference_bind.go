@@ -209,7 +209,7 @@ func (s *State) bindOld(r reference, holder holderKind) (_ reference, err error)
 // or they would pass to the next alias with the address.
 func (s *State) releaseAddress(a Account) error {
 	return s.rewriteNaming(a.Address, func(r reference) (reference, error) {
-		if r.Kind == toAccount || r.Kind == toNothing || s.followsMX(r) {
+		if r.Kind == toAccount || r.Kind == toNothing || (pendingRule{s}).isExternal(r) {
 			return r, nil
 		}
 		switch e, err := s.commandView().designate(r.to); {
@@ -248,7 +248,7 @@ func (s *State) releaseDomain(name string) error {
 	if !s.bindsReferences() {
 		return nil
 	}
-	if err := s.releaseNodePostmaster(name); err != nil {
+	if err := (postmasterStore{s}).releaseNodePostmaster(name); err != nil {
 		return err
 	}
 	end := func(r reference) (reference, error) {

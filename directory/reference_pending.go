@@ -13,20 +13,18 @@ import (
 // PendingFor reports whether an address is in a pending domain, and an account must therefore treat it
 // as external. That excludes the account's own domain and its own addresses.
 func (h Hosting) PendingFor(a Account, to covey.Address) bool {
-	return h.Directory.state.isPendingElsewhere(a.Address.Domain, to) && !h.Directory.KnownOwner(a.ID, to)
+	return pendingRule{h.Directory.state}.isPendingElsewhere(a.Address.Domain, to) && !h.Directory.KnownOwner(a.ID, to)
 }
 
 // isPendingElsewhere reports whether an address is in a pending domain other than own.
-func (s *State) isPendingElsewhere(own string, to covey.Address) bool {
-	name := s.canonicalDomain(to.Domain)
-	d, _ := s.domain(name)
-	return d.pending() && name != own && to.Local != ""
+func (p pendingRule) isPendingElsewhere(own string, to covey.Address) bool {
+	return p.isPending(to.Domain) && p.state.canonicalDomain(to.Domain) != own && to.Local != ""
 }
 
-// followsMX reports whether a reference stands for an address whose mail leaves the cluster, even though
+// isExternal reports whether a reference stands for an address whose mail leaves the cluster, even though
 // its domain is hosted here. The accounts of that domain must not affect it.
-func (s *State) followsMX(r reference) bool {
-	return r.Kind == toAddress && s.isPendingElsewhere("", r.to)
+func (p pendingRule) isExternal(r reference) bool {
+	return r.Kind == toAddress && p.isPendingElsewhere("", r.to)
 }
 
 // heldIn returns the edit for a list that belongs to an address in the given domain.
@@ -55,7 +53,7 @@ func (e listEdit) keepsJoined(to covey.Address) bool {
 
 // isPending reports whether an address is in a pending domain other than that of the list.
 func (e listEdit) isPending(to covey.Address) bool {
-	return e.domain != "" && e.state.isPendingElsewhere(e.domain, to)
+	return e.domain != "" && pendingRule{e.state}.isPendingElsewhere(e.domain, to)
 }
 
 func (r reference) isPlainAddress() bool { return r.Kind == toAddress && r.to.Local != "" }
@@ -90,7 +88,7 @@ func (h Hosting) PlainTargets(holder covey.Address) (map[covey.Address]bool, err
 // mail, because they stood for its accounts or aliases. The name must be in the form that the domain had.
 func (h Hosting) BrokenTargets(domain string) (broken []Dangling, _ error) {
 	dir := h.Directory
-	aliases, forwarders, err := dir.state.referringTo(domain)
+	aliases, forwarders, err := h.referringTo(domain)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +124,8 @@ func (h Hosting) BrokenTargets(domain string) (broken []Dangling, _ error) {
 }
 
 // referringTo returns at least the aliases and accounts of other domains that have a target in a domain.
-func (s *State) referringTo(domain string) (aliases []covey.Address, forwarders []covey.AccountID, _ error) {
+func (h Hosting) referringTo(domain string) (aliases []covey.Address, forwarders []covey.AccountID, _ error) {
+	s := h.Directory.state
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.checkOpen(); err != nil {

@@ -373,7 +373,7 @@ func (r *resolver) barePostmaster() error {
 	if found, err := r.namedPostmaster(0); found || err != nil {
 		return err
 	}
-	name := r.state.postmasterDomain()
+	name := postmasterStore{r.state}.postmasterDomain()
 	if d, _ := r.state.domain(name); d.accounts > 0 {
 		return r.route(covey.Address{Local: postmaster, Domain: name}, 0)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/eventedit"
 	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/calendar/meeting"
 )
 
 // ErrExternal means that a meeting is organized on another server.
@@ -27,7 +28,7 @@ type Invitation struct {
 // can store a copy that says so. reserve is called with the memory that is needed.
 func (u *User) OrganizersVersion(ctx context.Context, in Invitation, reserve func(int64) error) (*ical.Component, error) {
 	address, ok := itip.Address(in.Instance.Component.Line("ORGANIZER"))
-	if !ok || !u.s.cfg.Meetings.IsLocal(u.account, address) {
+	if !ok || !meeting.IsLocal(u.s.cfg.Directory, u.account, address) {
 		return nil, ErrExternal
 	}
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)

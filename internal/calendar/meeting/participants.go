@@ -74,22 +74,22 @@ func (p participants) decode(data []byte) error {
 // participantsFor returns the stored bindings, and binds the other addresses of the calendars as they are now.
 // An organizer's address that the author shares with others stands for the author.
 func (s *Service) participantsFor(ctx context.Context, author directory.Account, private []byte, cals ...*ical.Component) (participants, error) {
-	return s.participantsOfCopy(ctx, author, author, private, cals...)
+	return viewpoint{s, author}.participants(ctx, author, private, cals...)
 }
 
-// participantsOfCopy is like participantsFor, for a calendar whose owner need not be the author.
-func (s *Service) participantsOfCopy(ctx context.Context, owner, author directory.Account, private []byte, cals ...*ical.Component) (participants, error) {
+// participants is like participantsFor, for a calendar whose owner need not be the author.
+func (v viewpoint) participants(ctx context.Context, author directory.Account, private []byte, cals ...*ical.Component) (participants, error) {
 	p := participants{}
 	if err := p.decode(private); err != nil {
 		return nil, err
 	}
-	if err := s.unbindLeavers(ctx, owner, p); err != nil {
+	if err := v.unbindLeavers(ctx, p); err != nil {
 		return nil, err
 	}
 	for _, cal := range cals {
 		addresses := addressesIn(cal)
 		for _, address := range addresses {
-			if _, bound := p[address.Key()]; bound || !s.IsLocal(owner, address) {
+			if _, bound := p[address.Key()]; bound || !IsLocal(v.s.cfg.Directory, v.owner, address) {
 				continue
 			}
 			if len(p) > 2*(itip.MaxAttendees+1) { // of two versions
@@ -99,7 +99,7 @@ func (s *Service) participantsOfCopy(ctx context.Context, owner, author director
 			if organizer := addresses[len(addresses)-1]; address == organizer {
 				claimant = author
 			}
-			b, err := s.bind(ctx, address, claimant)
+			b, err := v.s.bind(ctx, address, claimant)
 			if err != nil {
 				return nil, err
 			}
@@ -139,7 +139,8 @@ func (s *Service) Destination(ctx context.Context, a *Announcement, address cove
 	if !ok {
 		return address, nil
 	}
-	if left, err := s.hasLeft(ctx, a.owner, address, bound); left || err != nil { // a member of a list
+	v := viewpoint{s, a.owner}
+	if left, err := v.hasLeft(ctx, address, bound); left || err != nil { // a member of a list
 		return address, err
 	}
 	if bound.account == 0 {
@@ -154,7 +155,7 @@ func (s *Service) Destination(ctx context.Context, a *Announcement, address cove
 	if err != nil {
 		return address, err
 	}
-	if len(x.Accounts) == 1 && bindingOf(x.Accounts[0]) == bound && !s.isPending(a.owner, address) {
+	if len(x.Accounts) == 1 && bindingOf(x.Accounts[0]) == bound && !v.isPending(address) {
 		return address, nil
 	}
 	renamed, err := s.accountOf(ctx, bound)

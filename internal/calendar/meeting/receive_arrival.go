@@ -51,7 +51,7 @@ func (s *Service) withArrival(ctx context.Context, store *collection.Store, m Ma
 	if err != nil {
 		return err
 	}
-	if s.IsLocal(m.Owner, m.From) { // a local address may get a new owner
+	if IsLocal(s.cfg.Directory, m.Owner, m.From) { // a local address may get a new owner
 		m.From = covey.Address{}
 	}
 	for range maxAttempts {
@@ -109,7 +109,7 @@ func (s *Service) findCopy(ctx context.Context, a *arrival) error {
 // identify binds the message's addresses that the copy does not have.
 func (s *Service) identify(ctx context.Context, a *arrival, author directory.Account) (err error) {
 	known := a.people
-	if a.people, err = s.participantsOfCopy(ctx, a.Owner, author, known.encode(a.old), a.message); err != nil {
+	if a.people, err = (viewpoint{s, a.Owner}).participants(ctx, author, known.encode(a.old), a.message); err != nil {
 		return err
 	}
 	received := a.Received.Unix()

@@ -21,7 +21,7 @@ func (s *Service) followRenames(ctx context.Context, a *Announcement) error {
 	if err != nil {
 		return err
 	}
-	isLocal := func(to covey.Address) bool { return s.IsLocal(a.owner, to) }
+	isLocal := func(to covey.Address) bool { return IsLocal(s.cfg.Directory, a.owner, to) }
 	readdress := itip.Readdresser(renamed)
 	var messages []itip.Message
 	for _, external := range a.Messages {

@@ -41,7 +41,7 @@ func (s *Service) deliver(ctx context.Context, open Opener, from directory.Accou
 	if err != nil {
 		return err
 	}
-	if s.isPending(from, recipient.Address) || s.isPending(recipient, from.Address) {
+	if (viewpoint{s, from}).isPending(recipient.Address) || (viewpoint{s, recipient}).isPending(from.Address) {
 		return ErrNeedsMail
 	}
 	mail := Mail{Owner: recipient, Data: m.Calendar.Encode(), Received: s.cfg.Now()}

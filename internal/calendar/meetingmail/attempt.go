@@ -96,7 +96,7 @@ func (a *attempt) sendMessage(ctx context.Context, i int, batches [][]recipient)
 			a.settle(mail, rest, a.deliverDirectly(ctx, a.change.Messages[i], rest))
 		case !a.paced:
 			a.settle(mail, rest, a.outcomes(ctx, mail, rest))
-		case a.cfg.Meetings.IsLocal(a.user, batch[0].to):
+		case meeting.IsLocal(a.cfg.Directory, a.user, batch[0].to):
 			a.sendLocal(ctx, mail, rest)
 		default:
 			a.sendExternal(ctx, mail, batch)
@@ -182,7 +182,7 @@ func (a *attempt) batches(to []covey.Address, first int) (batches [][]recipient)
 	for i, address := range to {
 		r := recipient{address, first + i}
 		switch {
-		case a.cfg.Meetings.IsLocal(a.user, address):
+		case meeting.IsLocal(a.cfg.Directory, a.user, address):
 			local = append(local, r)
 		case charset.IsASCII(address.Local):
 			external = append(external, r)
@@ -236,7 +236,7 @@ func (a *attempt) outcomes(ctx context.Context, mail submission.CalendarMessage,
 	for i, r := range batch {
 		address := r.to
 		err := a.waiting[address]
-		if err != nil && !a.cfg.Meetings.IsLocal(a.user, address) { // see batches
+		if err != nil && !meeting.IsLocal(a.cfg.Directory, a.user, address) { // see batches
 			return slices.Repeat([]error{err}, len(batch))
 		}
 		if err == nil {

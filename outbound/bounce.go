@@ -163,7 +163,8 @@ func (s *Service) deliverReport(t *leaderTerm, m *storage.OutgoingMessage, entri
 		return nil // already reported
 	}
 	if err == nil {
-		s.cfg.Logger.Info(fixedtext.Report, "delivery", m.ID.String(), "to", m.Sender, "about", len(entries), "action", entries[0].Action.String())
+		s.cfg.Logger.Info(fixedtext.Report, "delivery", m.ID.String(), "to", m.Sender, "about", len(entries), "action", entries[0].Action.String(),
+			"waited", s.cfg.Now().Sub(m.Time).Truncate(time.Millisecond))
 	}
 	return err
 }

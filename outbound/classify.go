@@ -163,6 +163,7 @@ func (s *sender) result(j job, to storage.OutgoingRecipient, end storage.Attempt
 		level = slog.LevelWarn // there will be no bounce
 	}
 	args := []any{"delivery", m.ID.String(), "from", m.Sender, "to", to.Address, "try", to.Tries, "reply", reply, "outcome", outcomeLabel(r.End)}
+	args = append(args, "waited", s.cfg.Now().Sub(m.Time).Truncate(time.Millisecond))
 	if j.security != "" {
 		args = append(args, "security", j.security)
 	}

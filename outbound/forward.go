@@ -135,7 +135,8 @@ func (s *Service) reportForwards(t *leaderTerm, m *storage.OutgoingMessage, entr
 		return nil // already reported
 	}
 	if err == nil {
-		s.cfg.Logger.Info(fixedtext.Report, "delivery", m.ID.String(), "to", to.String(), "about", len(entries), "action", entries[0].Action.String())
+		s.cfg.Logger.Info(fixedtext.Report, "delivery", m.ID.String(), "to", to.String(), "about", len(entries), "action", entries[0].Action.String(),
+			"waited", s.cfg.Now().Sub(m.Time).Truncate(time.Millisecond))
 	}
 	return err
 }

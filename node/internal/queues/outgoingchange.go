@@ -86,7 +86,8 @@ func takeSelected(m *storage.OutgoingMessage, list []storage.Selection) (taken [
 
 // logChange logs an operator's change to some recipients of a message, for `covey trace`.
 func (s *Service) logChange(r *admin.OutgoingRequest, m *storage.OutgoingMessage, recipients int) {
-	s.cfg.Logger.Info(fixedtext.Operator, "delivery", m.ID.String(), "from", m.Sender, "rcpts", recipients, "outcome", string(r.Change))
+	s.cfg.Logger.Info(fixedtext.Operator, "delivery", m.ID.String(), "from", m.Sender, "rcpts", recipients, "outcome", string(r.Change),
+		"waited", time.Since(m.Time).Truncate(time.Millisecond))
 }
 
 // changeOne changes one message and reduces m.Recipients to those affected.

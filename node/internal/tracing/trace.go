@@ -151,13 +151,15 @@ func (r *traceResult) limitTo(t time.Time) {
 	}
 }
 
-func (r *traceResult) add(id covey.NodeID, t traceReply) {
+func (r *traceResult) add(id covey.NodeID, t traceReply, hidden func(*maillog.Entry) bool) {
 	r.More = r.More || t.More
 	if t.More && len(t.Entries) > 0 {
 		r.limitTo(slices.MinFunc(t.Entries, func(a, b maillog.Entry) int { return a.Time.Compare(b.Time) }).Time)
 	}
 	for i := range t.Entries {
-		r.Entries = append(r.Entries, describeEntry(id, &t.Entries[i]))
+		if !hidden(&t.Entries[i]) {
+			r.Entries = append(r.Entries, describeEntry(id, &t.Entries[i]))
+		}
 	}
 }
 
@@ -249,7 +251,7 @@ func (s *Service) searchLogs(ctx context.Context, q maillog.Query) *traceResult 
 		if !s.cfg.SeesInternals(ctx) {
 			hideInternalErrors(replies[id].Entries)
 		}
-		all.add(id, replies[id])
+		all.add(id, replies[id], func(e *maillog.Entry) bool { return s.ofFormerOwner(e, q.Domains) })
 	}
 	if !s.cfg.Directory.TraceSubjects() { // the log has those from when it was on
 		for i := range all.Entries {
@@ -257,6 +259,19 @@ func (s *Service) searchLogs(ctx context.Context, q maillog.Query) *traceResult 
 		}
 	}
 	return all
+}
+
+// ofFormerOwner reports whether an entry is about outbound mail of one of the domains that was queued
+// before that domain was added. A forced removal leaves such mail, and its attempts continue.
+func (s *Service) ofFormerOwner(e *maillog.Entry, domains []string) bool {
+	sender := cmp.Or(e.Via, e.From)
+	if e.Event == fixedtext.Report && len(e.To) > 0 {
+		sender = e.To[0].Address
+	}
+	if e.Waited <= 0 || !maillog.InDomains(sender, domains) {
+		return false
+	}
+	return e.Time.Add(-e.Waited).Before(s.cfg.Directory.DomainCreated(naming.DomainOf(sender)))
 }
 
 // hideInternalErrors keeps only the errors that concern the message itself: why it was rejected, or

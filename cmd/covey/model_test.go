@@ -54,6 +54,7 @@ func TestModel(t *testing.T) {
 	}
 	for seed := first; seed < first+seeds && (*modelFor == 0 || time.Since(started) < *modelFor); seed++ {
 		start(fmt.Sprint("seed", seed), func(t *testing.T) { runner.Seed(t, seed) })
+		start(fmt.Sprint("hosting", seed), func(t *testing.T) { runner.HostingSeed(t, seed) })
 	}
 	for _, file := range files {
 		start(strings.TrimSuffix(filepath.Base(file), ".steps"), func(t *testing.T) {

@@ -115,6 +115,10 @@ func (w *world) finish() {
 		}
 		w.outcome.steps = w.outcome.steps[:recorded]
 	}()
+	if w.provider != nil {
+		w.provider.finish()
+		return
+	}
 	do := func(name string, args ...string) bool { return w.perform(step{name, args}) }
 	do("start")
 	do("remote", "rejects")

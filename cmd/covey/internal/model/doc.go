@@ -18,6 +18,12 @@
 // bounds are equal where Covey's documentation leaves one outcome. They differ where it leaves
 // several, as in a forwarding loop or while a shard is down.
 //
+// Other runs have an operator and its customers in place of people (provider*.go). The customers' admins
+// call the HTTP API with their own tokens. The model does not predict what a request does, but reads every
+// domain after each step. It checks that no customer exceeds its plan, undoes what the operator imposed,
+// or gets, sees or changes what is another's. These runs leave out the console's pages, the operations
+// that the API lacks, and domain aliases.
+//
 // A step that does not apply to the model's state is skipped, so every subsequence of a sequence is
 // valid too, and a failing sequence can be shortened by leaving steps out. To add an operation, write
 // a method that performs it and updates the model, and add a row to the table in operations.go.

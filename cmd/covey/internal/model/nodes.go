@@ -64,6 +64,11 @@ func (w *world) startCluster(nodes, replicas int) {
 	at := w.remote.Listen("127.0.0.1:0")
 	dns := dnsstub.Start(w.t, time.Hour)
 	dns.Set(remoteDomain, "MX", "10 mx."+remoteDomain+".")
+	if w.provider != nil {
+		w.remote.Script(w.provider.mxReply)
+		dns.Set(firstDomain, "MX", "10 mx."+remoteDomain+".")
+		dns.Set(secondDomain, "MX", "10 mx."+remoteDomain+".")
+	}
 	dns.Set("mx."+remoteDomain, "A", at.Addr().String())
 
 	w.cluster = nodetest.New(w.t, nodetest.Options{Shards: shards, Replicas: replicas, Configure: func(cfg *node.Config) {
@@ -71,6 +76,10 @@ func (w *world) startCluster(nodes, replicas int) {
 		cfg.Listen.ManageSieve = []string{servertest.Address(w.t)}
 		cfg.Listen.HTTP = []string{servertest.Address(w.t)}
 		cfg.Listen.POP3, cfg.Listen.LMTP, cfg.Listen.Metrics = nil, nil, nil
+		if w.provider != nil {
+			cfg.Listen.Console = []string{servertest.Address(w.t)}
+			cfg.Inbound.Trusted = []string{} // for a trusted client, a pending domain is external
+		}
 		cfg.Limits.Memory = 1 << 30
 		cfg.Logger = nil
 		if w.Log != nil {
@@ -81,6 +90,10 @@ func (w *world) startCluster(nodes, replicas int) {
 		w.cluster.Node().Start()
 	}
 	w.cluster.Settle()
+	if w.provider != nil {
+		call(w, ops.ClusterSet, admin.Settings{WebmailURL: new("https://mail.provider.test")}) // for invitations
+		return
+	}
 	key, err := dkimKey()
 	w.must(err)
 	for _, domain := range []string{"a.test", "b.test", "c.test", aliasDomain} {

@@ -35,6 +35,7 @@ const (
 	quick       pace = iota // changes only the directory, so it fits in before a scheduled message is due
 	slow                    // waits until scheduled messages have been sent
 	needsShards             // like slow, and is skipped while a shard is down
+	hosted                  // a step of a provider; see hostedOperations
 )
 
 // operations returns the table of all operations.
@@ -129,7 +130,7 @@ func operations() []operation {
 }
 
 func findOperation(name string) (operation, bool) {
-	all := operations()
+	all := append(operations(), hostedOperations()...)
 	i := slices.IndexFunc(all, func(op operation) bool { return op.name == name })
 	if i < 0 {
 		return operation{}, false

@@ -34,6 +34,11 @@ const (
 	syncAgrees  check = "sync tokens lead to the same objects as a listing"
 
 	meetingsAgree check = "calendars follow the organizer and the guests, and nobody else"
+
+	withinPlan      check = "a customer cannot exceed its plan"
+	imposedStays    check = "a customer cannot undo what the operator imposed"
+	customersApart  check = "a customer cannot get, see or change what is another's"
+	suspensionLifts check = "lifting a suspension restores the earlier state"
 )
 
 // An outcome is the result of running a sequence.
@@ -56,6 +61,13 @@ func (r Runner) Seed(t *testing.T, seed uint64) {
 	t.Helper()
 	o := r.run(t, func(w *world) { newGenerator(seed).run(w) })
 	r.report(t, fmt.Sprint("seed ", seed), o)
+}
+
+// HostingSeed runs the sequence of an operator and its customers that a seed generates.
+func (r Runner) HostingSeed(t *testing.T, seed uint64) {
+	t.Helper()
+	o := r.run(t, func(w *world) { newGenerator(seed).host(w) })
+	r.report(t, fmt.Sprint("hosting seed ", seed), o)
 }
 
 // Replay runs a sequence in the form in which failures print it: steps separated by newlines or

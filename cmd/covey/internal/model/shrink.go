@@ -29,7 +29,7 @@ func (r Runner) shrink(t *testing.T, best outcome) outcome {
 		return i >= 0
 	}
 	// A single node makes all further runs cheaper.
-	if len(best.steps) > 0 && best.steps[0].name == "cluster" && time.Now().Before(deadline) {
+	if len(best.steps) > 0 && slices.Contains([]string{"cluster", "provider"}, best.steps[0].name) && time.Now().Before(deadline) {
 		improves(best.steps[1:])
 	}
 	for size := len(best.steps) / 2; size > 0; size /= 2 {

@@ -45,6 +45,9 @@ func parseSteps(text string) (steps []step, err error) {
 // perform runs a step on the cluster and the model, and reports whether it applied.
 func (w *world) perform(s step) bool {
 	op, _ := findOperation(s.name)
+	if op.pace == hosted || w.provider != nil {
+		return performHosted(w, op, s)
+	}
 	if w.cluster == nil && s.name != "cluster" {
 		w.startCluster(1, 1)
 	}

@@ -56,6 +56,8 @@ type world struct {
 	stranded    map[stranding]bool
 	restriction
 
+	provider *provider // nil if the run is about people
+
 	backups map[string]backup
 	imports map[string]int // the number of copies in each Maildir
 }

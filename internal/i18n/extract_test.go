@@ -28,6 +28,7 @@ var errorSources = map[string][]string{
 	"directory/password/policy.go":         {"reject"},
 	"directory/resolve.go":                 nil,
 	"directory/share":                      nil,
+	"directory/suspension.go":              nil,
 	"internal/addrlist/":                   nil,
 	"internal/calendar/booking/":           {"refusal"},
 	"internal/calendar/objectfile/":        nil,

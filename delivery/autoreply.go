@@ -60,7 +60,7 @@ func (s *Service) takeAutomatic(id covey.AccountID) error {
 }
 
 // sendAnswer sends an automatic message. For an external recipient, it first calls admit.
-func (s *Service) sendAnswer(ctx context.Context, a Answer, to Recipient, admit func() error) error {
+func (s *Service) sendAnswer(ctx context.Context, a Answer, to Recipient, admit func() error) (err error) {
 	e := Envelope{Recipients: []Recipient{to}, Submission: &Submission{Account: a.Account, UTF8: a.UTF8}}
 	p, err := s.makePlan(e)
 	if err != nil {
@@ -74,17 +74,11 @@ func (s *Service) sendAnswer(ctx context.Context, a Answer, to Recipient, admit 
 	if err := s.checkSender(ctx, e, nil, up.Summary()); err != nil {
 		return err
 	}
-	refund, err := s.plans.admit(e)
+	settlePlan, err := s.plans.admit(&e, p)
 	if err != nil {
 		return err
 	}
-	committed := false
-	defer func() {
-		if !committed || !p.mayHaveStored() {
-			refund()
-		}
-	}()
-	e.Recipients = s.plans.limitMembers(e.Recipients)
+	defer func() { settlePlan(err) }()
 	p.fields = s.cfg.automaticFields(up.Summary())
 	p.addFields()
 	if err := s.planForwards(p, e, up.ID(), up.Summary()); err != nil {
@@ -97,7 +91,6 @@ func (s *Service) sendAnswer(ctx context.Context, a Answer, to Recipient, admit 
 	cmd.Journal = journalOf(&s.cfg, &e, p)
 	if !p.hasOutgoing() {
 		s.commitParts(ctx, p.parts, cmd, origin{})
-		committed = true
 		keepIfNeeded(up, p.parts)
 		return p.outcomes(e.Recipients)[0]
 	}
@@ -107,7 +100,6 @@ func (s *Service) sendAnswer(ctx context.Context, a Answer, to Recipient, admit 
 	authors, _ := up.Summary().From()
 	p.signFor(authors, s.cfg.Outgoing.Key)
 	s.commitOutgoing(ctx, p, cmd)
-	committed = true
 	keepIfNeeded(up, p.parts)
 	if p.parts[0].err == nil {
 		s.cfg.Outgoing.Ready(p.parts[0].shard)

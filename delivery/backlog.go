@@ -59,14 +59,12 @@ func (l *backlogLimiter) bytes(id covey.AccountID) int64 {
 	return 0
 }
 
-// add counts a message for the recipients' full accounts.
-func (l *backlogLimiter) add(rcpts []Recipient, size int64) {
+// add counts a committed message for the recipients' full accounts.
+func (l *backlogLimiter) add(p *plan, rcpts []Recipient, size int64) {
 	for i := range rcpts {
-		r := &rcpts[i]
-		for _, t := range r.Targets {
-			full := errors.Is(r.full[t.ID], covey.OverQuota)
-			if full && (directory.Hosting{Directory: l.cfg.Forward.Directory}).HasPlan(t.Address.Domain) {
-				l.addTo(t.ID, size)
+		for id, err := range rcpts[i].full {
+			if errors.Is(err, covey.OverQuota) && p.mayHaveStored() {
+				l.addTo(id, size)
 			}
 		}
 	}

@@ -20,7 +20,10 @@ func (s *Service) AllowForward(f storage.Forward) bool {
 	if id == 0 { // no account has an ID with the top bit set
 		id = covey.AccountID(xxhash.Sum64String(s.aliasKey(f.Via)) | 1<<63)
 	}
-	return s.plans.allowForward(f, func() bool { return s.limiter.take(id, 1, s.cfg.Now()) == nil })
+	via, _ := covey.ParseSender(f.Via) // it was valid when it was queued
+	c := s.plans.chargeFor(via.Domain)
+	// Check the plan first, so that a forward that waits for it does not use up the forwarder's limit.
+	return s.plans.check(c) == nil && s.limiter.take(id, 1, s.cfg.Now()) == nil && s.plans.take(c) == nil
 }
 
 // aliasKey returns the name under which an alias is counted, so that a sender cannot get a new

@@ -84,7 +84,7 @@ const maxLoggedSubject = 200 // bytes
 // Deliver reads a message and stores it in the mailboxes of e.Recipients. An error applies to the
 // whole message and means that nothing was stored. Otherwise the Receipt has an outcome for each
 // recipient.
-func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Receipt, error) {
+func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (_ Receipt, err error) {
 	if err := s.cfg.Room(); err != nil {
 		return Receipt{}, err
 	}
@@ -138,9 +138,11 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	planned := len(p.parts)
 	p.addCalendars(s.cfg.Forward, e.Recipients, summary)
 	queueCalendars(p.parts[planned:], e.Recipients, up.Body())
-	if !p.queueAll {
-		e.Recipients = s.plans.limitMembers(e.Recipients)
+	settlePlan, err := s.plans.admit(&e, p)
+	if err != nil {
+		return Receipt{}, err
 	}
+	defer func() { settlePlan(err) }()
 	if err := s.planForwards(p, e, up.ID(), summary); err != nil {
 		return Receipt{}, err
 	}
@@ -162,6 +164,7 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (Rece
 	}
 	defer s.reportSent(ctx, e, summary, up.Heading())()
 	s.commit(ctx, e, p, up)
+	s.backlog.add(p, e.Recipients, summary.Size)
 	return s.finish(e, p, up), nil
 }
 

@@ -137,8 +137,8 @@ func New(cfg Config) *Service {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	s := &Service{cfg: cfg, confirmations: newConfirmations(), open: newOpenDeliveries(), limiter: &rateLimiter{used: make(map[covey.AccountID]*usage)}}
-	s.plans = &planLimiter{cfg: &s.cfg, used: make(map[planKey]*planUsage)}
+	s := &Service{cfg: cfg, confirmations: newConfirmations(), open: newOpenDeliveries(), limiter: new(rateLimiter)}
+	s.plans = &planLimiter{cfg: &s.cfg}
 	s.backlog = &backlogLimiter{cfg: &s.cfg, accepted: make(map[covey.AccountID]backlog)}
 	s.checks.s = s
 	s.lists.s = s

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -21,10 +20,7 @@ import (
 // a forward or a redirect adds is counted when it is delivered, and waits in the queue until then.
 type planLimiter struct {
 	cfg *Config
-
-	mu    sync.Mutex // guards the fields below
-	used  map[planKey]*planUsage
-	swept int64 // the period in which idle domains were last removed
+	hourlyCounts[planKey]
 }
 
 // A planKey names a count.
@@ -33,12 +29,7 @@ type planKey struct {
 	held   bool // the count of what the domain's held accounts send to other local domains
 }
 
-type planUsage struct {
-	usage
-	logged int64 // the period in which the limit was last logged
-}
-
-// A charge is a number of recipients that count against a limit.
+// A charge is a number of recipients that count against a limit. A limit of 0 means unlimited.
 type charge struct {
 	planKey
 	limit, recipients int
@@ -59,21 +50,13 @@ func (l *planLimiter) hosting() directory.Hosting {
 	return directory.Hosting{Directory: l.cfg.Forward.Directory}
 }
 
-// chargeFor returns the charge for one recipient of a domain's mail. Its limit is 0 if there is none.
+// chargeFor returns the charge for one recipient of a domain's mail.
 func (l *planLimiter) chargeFor(domain string) charge {
 	if l.cfg.Forward == nil {
 		return charge{}
 	}
 	key, limit := l.hosting().HourlyLimit(domain)
 	return charge{planKey{domain: key}, limit, 1}
-}
-
-// isOutside reports whether an address is in neither a domain nor one of its active domain aliases.
-func (l *planLimiter) isOutside(domain string, to covey.Address) bool {
-	if to.Domain == "" || to.Domain == domain { // <postmaster> has no domain
-		return false
-	}
-	return !l.hosting().SameDomain(domain, to.Domain) || l.hosting().Pending(to.Domain)
 }
 
 // charges returns what a user's message to some addresses counts against.
@@ -90,11 +73,12 @@ func (l *planLimiter) charges(user directory.Account, to []covey.Address) []char
 		local.limit = maxHeldLocalRecipients
 	}
 	for _, address := range to {
-		if !l.isOutside(domain, address) {
-			continue
-		}
-		all.recipients++
-		if l.hosting().Delivers(address.Domain) {
+		switch {
+		case address.Domain == "": // <postmaster>
+		case !l.hosting().Delivers(address.Domain):
+			all.recipients++
+		case !l.hosting().SameDomain(domain, address.Domain):
+			all.recipients++
 			local.recipients++
 		}
 	}
@@ -113,26 +97,50 @@ func (l *planLimiter) checkNext(user *directory.Account, to covey.Address, earli
 	if user == nil || len(l.charges(*user, []covey.Address{to})) == 0 {
 		return nil
 	}
-	charges := l.charges(*user, addressesOf(earlier, to))
+	return l.check(l.charges(*user, addressesOf(earlier, to))...)
+}
+
+// admit counts the recipients that a user has named, and then the members that still fit, which it marks
+// in a copy of e.Recipients. The caller must call settle with the result of the whole delivery.
+func (l *planLimiter) admit(e *Envelope, p *plan) (settle func(error), err error) {
+	now := l.cfg.Now()
+	var taken []charge
+	if e.Submission != nil {
+		taken = l.charges(e.Submission.Account, addressesOf(e.Recipients))
+	}
+	if err := l.take(taken...); err != nil {
+		return nil, err
+	}
+	if !p.queueAll && slices.ContainsFunc(e.Recipients, leadsToOtherDomains) {
+		e.Recipients = slices.Clone(e.Recipients) // the original is the caller's
+		for i := range e.Recipients {
+			taken = append(taken, l.limitMembers(&e.Recipients[i]))
+		}
+	}
+	return func(err error) {
+		if len(taken) > 0 && (err != nil || !p.mayHaveStored()) {
+			l.refund(now, taken...)
+		}
+	}, nil
+}
+
+// mayHaveStored reports whether a shard has, or may have, stored a committed message for the first time.
+func (p *plan) mayHaveStored() bool {
+	return slices.ContainsFunc(p.parts, func(d part) bool {
+		return !d.resend && (d.hasMessage() || d.queued || errors.Is(d.err, covey.Unknown))
+	})
+}
+
+// check returns an error if one of the charges is over its limit.
+func (l *planLimiter) check(charges ...charge) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.checkLocked(charges)
 }
 
-// admit counts the recipients that a user has named. The caller must call undo if nothing is sent.
-func (l *planLimiter) admit(e Envelope) (undo func(), err error) {
-	if e.Submission == nil {
-		return func() {}, nil
-	}
-	now := l.cfg.Now()
-	charges := l.charges(e.Submission.Account, addressesOf(e.Recipients))
-	return func() { l.refund(now, charges...) }, l.take(charges...)
-}
-
-// take counts all of the charges, or none if one of them is over its limit.
+// take is like check, but also counts the charges if all of them are allowed.
 func (l *planLimiter) take(charges ...charge) error {
-	charges = slices.DeleteFunc(slices.Clone(charges), func(c charge) bool { return c.limit == 0 })
-	if len(charges) == 0 {
+	if len(charges) == 0 { // keep the lock off the path of all other mail
 		return nil
 	}
 	l.mu.Lock()
@@ -141,42 +149,27 @@ func (l *planLimiter) take(charges ...charge) error {
 		return err
 	}
 	for _, c := range charges {
-		l.usageLocked(c.planKey).add(c.recipients)
+		l.usageLocked(c.planKey, l.cfg.Now()).add(c.recipients)
 	}
 	return nil
 }
 
 func (l *planLimiter) checkLocked(charges []charge) error {
 	for _, c := range charges {
-		used := l.usageLocked(c.planKey)
-		if used.total()+c.recipients <= c.limit {
+		used := l.usageLocked(c.planKey, l.cfg.Now())
+		if used.check(c.recipients, c.limit) == nil {
 			continue
+		}
+		if c.held { // the hold has been reported to the operator
+			return errHeldFlood
 		}
 		if used.logged != used.at {
 			used.logged = used.at
-			l.cfg.Forward.Logger.Warn("limit reached", "limit", c.setting(), "at", c.limit, "domain", c.domain)
+			l.cfg.Forward.Logger.Warn("limit reached", "limit", "covey domain set --hourly-recipients", "at", c.limit, "domain", c.domain)
 		}
-		return c.err()
+		return covey.Errorf(covey.Limit, "%w", &AllowanceError{Most: c.limit, Domain: c.domain})
 	}
 	return nil
-}
-
-func (c charge) setting() string {
-	if c.held {
-		return "local recipients of held accounts"
-	}
-	return "covey domain set --hourly-recipients"
-}
-
-func (c charge) err() error {
-	switch {
-	case c.held:
-		return errHeldFlood
-	case c.recipients > c.limit: // waiting would not help
-		return covey.Errorf(covey.Limit, "%w",
-			covey.Boundf("your domain can send to %d recipients in other domains per hour, so the rest need another message", c.limit))
-	}
-	return covey.Errorf(covey.Limit, "%w", &AllowanceError{Most: c.limit, Domain: c.domain})
 }
 
 // refund undoes take, but never by more than was counted at the given time.
@@ -184,11 +177,7 @@ func (l *planLimiter) refund(taken time.Time, charges ...charge) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range charges {
-		for _, count := range l.usageLocked(c.planKey).around(taken) {
-			n := min(c.recipients, *count)
-			*count -= n
-			c.recipients -= n
-		}
+		l.usageLocked(c.planKey, l.cfg.Now()).remove(c.recipients, taken)
 	}
 }
 
@@ -217,102 +206,65 @@ func (l *planLimiter) checkResubmit(ctx context.Context, m *storage.OutgoingMess
 	defer l.mu.Unlock()
 	for i := range charges {
 		c := &charges[i]
-		for _, count := range l.usageLocked(c.planKey).around(m.Time) {
+		for _, count := range l.usageLocked(c.planKey, l.cfg.Now()).around(m.Time) {
 			c.recipients -= min(c.recipients, *count)
 		}
 	}
 	return l.checkLocked(charges)
 }
 
-// usageLocked returns a count of the last hour. Only the domains that have sent in that hour take memory.
-func (l *planLimiter) usageLocked(key planKey) *planUsage {
-	period := l.cfg.Now().Unix() / int64(periodLength/time.Second)
-	if l.swept != period {
-		l.swept = period
-		maps.DeleteFunc(l.used, func(_ planKey, u *planUsage) bool {
-			u.advance(period)
-			return u.total() == 0
-		})
-	}
-	if l.used[key] == nil {
-		l.used[key] = &planUsage{usage: usage{at: period}}
-	}
-	return l.used[key]
+func leadsToOtherDomains(r Recipient) bool {
+	other := func(t directory.Account) bool { return t.Address.Domain != r.Address.Domain }
+	return !r.fallback && !r.bounceOnly && slices.ContainsFunc(r.Targets, other)
 }
 
-// limitMembers counts the accounts in other domains to which the recipients' aliases and forwarding lead.
-// It returns the recipients with those accounts marked as waiting that are over the limit.
-func (l *planLimiter) limitMembers(rcpts []Recipient) []Recipient {
-	result := rcpts
-	for i := range rcpts {
-		over := l.takeMembers(&rcpts[i])
-		if len(over) == 0 {
-			continue
-		}
-		if &result[0] == &rcpts[0] { // the original is the caller's
-			result = slices.Clone(rcpts)
-		}
-		maps.Copy(over, rcpts[i].full)
-		result[i].full = over
-		result[i].shared = true
+// limitMembers counts the accounts in other domains to which a recipient's alias or forwarding leads, and
+// returns their charge. Those over the limit are marked as waiting. A copy that waits for any reason is
+// counted later, by admitQueued.
+func (l *planLimiter) limitMembers(r *Recipient) (taken charge) {
+	if !leadsToOtherDomains(*r) {
+		return charge{}
 	}
-	return result
-}
-
-// takeMembers counts one recipient's accounts, and returns those that must wait. A copy that waits for any
-// reason is left to admitQueued.
-func (l *planLimiter) takeMembers(r *Recipient) (over map[covey.AccountID]error) {
-	domain := r.Address.Domain
-	foreign := func(t directory.Account) bool { return t.Address.Domain != domain }
-	if r.fallback || r.bounceOnly || !slices.ContainsFunc(r.Targets, foreign) {
-		return nil
+	one := l.chargeFor(r.Address.Domain)
+	if one.limit == 0 {
+		return charge{}
 	}
-	c := l.chargeFor(domain)
-	if c.limit == 0 {
-		return nil
-	}
-	over = make(map[covey.AccountID]error)
+	taken.planKey = one.planKey
+	over := make(map[covey.AccountID]error)
 	for _, t := range r.Targets {
 		waits := r.shared && (r.full[t.ID] != nil || t.Migrating)
-		if !waits && l.isOutside(domain, t.Address) && l.take(c) != nil {
+		if waits || l.hosting().SameDomain(r.Address.Domain, t.Address.Domain) {
+			continue
+		}
+		if l.take(one) == nil {
+			taken.recipients++
+		} else {
 			over[t.ID] = errOverPlan
 		}
 	}
-	return over
+	if len(over) > 0 {
+		maps.Copy(over, r.full)
+		r.full = over
+		r.shared = true
+	}
+	return taken
 }
 
-// admitQueued counts the local recipients of a queued message that a redirect or a waiting member stands
-// for, and then their own members. It sets the error of each recipient that has to wait.
+// admitQueued counts the redirects and waiting members among the local recipients of a queued message, and
+// then each recipient's own members. It sets the error of each recipient that has to wait.
 func (l *planLimiter) admitQueued(m *storage.OutgoingMessage, rcpts []Recipient, errs []error) {
 	for i := range m.Recipients {
 		r := &m.Recipients[i]
 		if r.Forwarded() && !r.CountedAsForward() && !errors.Is(errs[i], covey.NotFound) {
 			via, _ := covey.ParseSender(r.Forward.Via) // both were valid when they were queued
 			to, _ := covey.ParseSender(r.Address)
-			if c := l.chargeFor(via.Domain); c.limit > 0 && l.isOutside(via.Domain, to) && l.take(c) != nil {
+			c := l.chargeFor(via.Domain)
+			if c.limit > 0 && !l.hosting().SameDomain(via.Domain, to.Domain) && l.take(c) != nil {
 				errs[i] = errOverPlan
 			}
 		}
 		if errs[i] == nil && r.Forward.Member == 0 {
-			rcpts[i] = l.limitMembers(rcpts[i : i+1])[0]
+			l.limitMembers(&rcpts[i])
 		}
 	}
-}
-
-// allowForward counts an external forward, unless the domain is over its limit or allowed returns false.
-func (l *planLimiter) allowForward(f storage.Forward, allowed func() bool) bool {
-	via, _ := covey.ParseSender(f.Via) // it was valid when it was queued
-	c := l.chargeFor(via.Domain)
-	if c.limit == 0 {
-		return allowed()
-	}
-	now := l.cfg.Now()
-	if l.take(c) != nil {
-		return false
-	}
-	if !allowed() {
-		l.refund(now, c)
-		return false
-	}
-	return true
 }

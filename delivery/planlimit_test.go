@@ -104,9 +104,7 @@ func TestPlanCountsRecipientsInOtherDomains(t *testing.T) {
 func TestMessageLargerThanThePlan(t *testing.T) {
 	s := newCustomers(t, "2")
 	e, err := s.address("ann", "x@far.test", "bob@b.test", "z@far.test")
-	if !errors.Is(err, covey.Limit) || errors.As(err, new(*delivery.AllowanceError)) || !strings.Contains(covey.BoundOf(err, ""), "another message") {
-		t.Fatalf("the third recipient: got %v, want advice to split the message", err)
-	}
+	s.wantOverPlan("the third recipient", err) // which makes meeting messages wait, unlike other limits
 	s.must(s.writeText(e, "for the first two"))
 }
 
@@ -233,4 +231,37 @@ func TestHeldAccountCannotFloodOtherCustomers(t *testing.T) {
 	}
 	s.must(s.write("ann", "amy@a.test", "x@far.test"))
 	s.must(s.write("amy", "bob@b.test"))
+}
+
+// If an alias's members were counted first, the message would never fit, and each attempt would use up the limit.
+func TestAliasMembersCountAfterNamedRecipients(t *testing.T) {
+	s := newCustomers(t, "2")
+	s.alias("info@a.test", "bob@b.test")
+	s.must(s.write("ann", "info@a.test", "x@far.test", "y@far.test"))
+	if s.copies("bob") != 0 {
+		t.Error("the alias's member got its copy over the limit")
+	}
+}
+
+func TestPlanRefundsMembersOfAFailedMessage(t *testing.T) {
+	s := newCustomers(t, "1")
+	s.alias("info@a.test", "bob@b.test")
+	s.c.Fail(func(covey.ShardID, storage.Command) error { return covey.Errorf(covey.DiskFull, "no space") })
+	if s.write("ann", "info@a.test") == nil {
+		t.Fatal("a full disk stored the message")
+	}
+	s.c.Fail(func(covey.ShardID, storage.Command) error { return nil })
+	s.must(s.write("ann", "x@far.test"))
+}
+
+func TestPendingDomainReceivesThroughItsAliasWithoutLimit(t *testing.T) {
+	s := newCustomers(t, "1")
+	s.addDomainAlias("alias.test", "a.test")
+	s.setPlan("a.test", option.Pending, option.On)
+	for _, body := range []string{"first", "second"} {
+		s.must(s.try(delivery.Envelope{From: s.at("eve@far.test")}, "Subject: "+body+"\r\n\r\n", "ann@alias.test"))
+	}
+	if s.copies("ann") != 2 {
+		t.Errorf("ann has %d copies, want 2", s.copies("ann"))
+	}
 }

@@ -19,10 +19,14 @@ import (
 type rateLimiter struct {
 	limit    int                // 0 means unlimited
 	accounts accountRateLimiter // optional
+	hourlyCounts[covey.AccountID]
+}
 
+// hourlyCounts holds the usage of each key that has sent in the last hour. The zero value is ready to use.
+type hourlyCounts[K comparable] struct {
 	mu    sync.Mutex // guards the fields below
-	used  map[covey.AccountID]*usage
-	swept int64 // the period in which idle accounts were last removed
+	used  map[K]*usage
+	swept int64 // the period in which idle keys were last removed
 }
 
 // Usage is counted in a sliding window of this many complete periods, plus the current one.
@@ -31,10 +35,11 @@ const (
 	periodLength = time.Hour / periods
 )
 
-// usage is a ring buffer of one account's recipient counts per period.
+// usage is a ring buffer of one key's recipient counts per period.
 type usage struct {
-	count [periods + 1]int
-	at    int64 // the latest period in count
+	count  [periods + 1]int
+	at     int64 // the latest period in count
+	logged int64 // the period in which a planLimiter last logged its limit
 }
 
 // advance moves the window to the given period, clearing the counts that have expired.
@@ -114,17 +119,29 @@ func (s *usage) check(n, limit int) error {
 	return nil
 }
 
-// usageLocked returns an account's usage in the last hour.
-func (a *rateLimiter) usageLocked(id covey.AccountID, now time.Time) *usage {
+// remove subtracts n recipients, but no more than were counted at the given time.
+func (s *usage) remove(n int, counted time.Time) {
+	for _, count := range s.around(counted) {
+		removed := min(n, max(*count, 0))
+		*count -= removed
+		n -= removed
+	}
+}
+
+// usageLocked returns a key's usage in the last hour.
+func (a *hourlyCounts[K]) usageLocked(key K, now time.Time) *usage {
+	if a.used == nil {
+		a.used = make(map[K]*usage)
+	}
 	period := now.Unix() / int64(periodLength/time.Second)
 	if a.swept != period {
 		a.swept = period
-		maps.DeleteFunc(a.used, func(_ covey.AccountID, s *usage) bool { s.advance(period); return s.total() == 0 })
+		maps.DeleteFunc(a.used, func(_ K, s *usage) bool { s.advance(period); return s.total() == 0 })
 	}
-	s := a.used[id]
+	s := a.used[key]
 	if s == nil {
 		s = &usage{at: period}
-		a.used[id] = s
+		a.used[key] = s
 	}
 	s.advance(period)
 	return s
@@ -150,10 +167,7 @@ func (s *Service) Refund(ctx context.Context, m *storage.OutgoingMessage) {
 	a := s.limiter
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, count := range a.usageLocked(m.Account, s.cfg.Now()).around(m.Time) {
-		n := min(external, max(*count, 0))
-		*count, external = *count-n, external-n
-	}
+	a.usageLocked(m.Account, s.cfg.Now()).remove(external, m.Time)
 }
 
 // CheckResubmit returns the error that a queued message would get if it were canceled (see Refund)

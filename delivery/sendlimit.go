@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -21,42 +20,21 @@ type SendLimiter interface {
 	Refund(ctx context.Context, id covey.AccountID, recipients int, submitted, due time.Time)
 }
 
-// admit counts a message against the limits of its sender's domain and account. The caller must call
+// admit counts a user's message against the per-node and cluster-wide limits. The caller must call
 // settle once the message has been committed or has failed.
 func (s *Service) admit(ctx context.Context, e Envelope, p *plan, size int64) (settle func(), err error) {
-	refundPlan, err := s.plans.admit(e)
-	if err != nil {
-		return nil, err
-	}
-	settleAccount, err := s.limiter.admit(ctx, &s.cfg, e, p, size)
-	if err != nil {
-		refundPlan()
-		return nil, err
-	}
-	return func() {
-		settleAccount()
-		if p.mayHaveStored() {
-			s.backlog.add(e.Recipients, size)
-		} else {
-			refundPlan()
-		}
-	}, nil
-}
-
-// admit is the part of Service.admit that applies the per-node and cluster-wide limits of an account.
-func (a *rateLimiter) admit(ctx context.Context, cfg *Config, e Envelope, p *plan, size int64) (settle func(), err error) {
-	now := cfg.Now()
+	now := s.cfg.Now()
 	if p.external > 0 {
-		if err := a.take(p.sender, p.external, now); err != nil {
+		if err := s.limiter.take(p.sender, p.external, now); err != nil {
 			return nil, err
 		}
 	}
 	n := p.external + listMembers(e.Recipients...) + userForwards(e.Recipients...)
-	if e.Submission == nil || n == 0 || cfg.Outgoing == nil || cfg.Outgoing.Limiter == nil {
+	if e.Submission == nil || n == 0 || s.cfg.Outgoing == nil || s.cfg.Outgoing.Limiter == nil {
 		return func() {}, nil
 	}
-	if err := cfg.Outgoing.Limiter.Admit(ctx, e.Submission.Account, n, size, e.Submission.HoldUntil); err != nil {
-		a.refund(p.sender, p.external, now)
+	if err := s.cfg.Outgoing.Limiter.Admit(ctx, e.Submission.Account, n, size, e.Submission.HoldUntil); err != nil {
+		s.limiter.refund(p.sender, p.external, now)
 		return nil, err
 	}
 	return func() {
@@ -65,16 +43,9 @@ func (a *rateLimiter) admit(ctx context.Context, cfg *Config, e Envelope, p *pla
 		}
 		// After an unknown outcome the message may be queued, so it stays counted.
 		if first := &p.parts[0]; first.resend || !first.hasMessage() && covey.KindOf(first.err) != covey.Unknown {
-			cfg.Outgoing.Limiter.Refund(ctx, p.sender, n, now, e.Submission.HoldUntil)
+			s.cfg.Outgoing.Limiter.Refund(ctx, p.sender, n, now, e.Submission.HoldUntil)
 		}
 	}, nil
-}
-
-// mayHaveStored reports whether a shard has, or may have, stored a committed message for the first time.
-func (p *plan) mayHaveStored() bool {
-	return slices.ContainsFunc(p.parts, func(d part) bool {
-		return !d.resend && (d.hasMessage() || d.queued || errors.Is(d.err, covey.Unknown))
-	})
 }
 
 // listMembers returns the number of external addresses that the recipients' aliases lead to.

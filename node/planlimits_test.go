@@ -8,6 +8,7 @@ import (
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/option"
+	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 )
@@ -43,7 +44,7 @@ func TestHourlyRecipientsOfAPlan(t *testing.T) {
 	}
 	adminCall(f, ops.SendingHold, admin.HoldAccountRequest{Address: aliceAddr})
 	dial(t, f.n, "submission").say(append(start(aliceAddr), "RCPT TO:<x@far.example>", "250", "RCPT TO:<"+neighbor+">", "250",
-		"RCPT TO:<y@far.example>", "452 4.5.3", "DATA", "354", "From: "+aliceAddr+"\r\n\r\nhello\r\n.", "250")...)
+		"RCPT TO:<y@far.example>", "450 4.7.1", "DATA", "354", "From: "+aliceAddr+"\r\n\r\nhello\r\n.", "250")...)
 	adminCall(f, ops.SendingRelease, admin.Name{Name: aliceAddr})
 	for _, user := range []string{aliceAddr, bobAddr} {
 		dial(t, f.n, "submission").say(append(start(user), "RCPT TO:<y@far.example>", "450 4.7.1 Sending rate limit of your domain", "RCPT TO:<"+bobAddr+">", "250")...)
@@ -62,6 +63,69 @@ func TestHourlyRecipientsOfAPlan(t *testing.T) {
 		leaving(t, f.n, admin.OutgoingRequest{To: neighbor, Change: admin.RetryOutgoing})
 		return f.inboxSize(neighbor) == 2
 	})
+}
+
+func TestRedirectsWaitForThePlan(t *testing.T) {
+	t.Parallel()
+	cfg := config(t.TempDir())
+	cfg.Listen.ManageSieve = []string{"127.0.0.1:0"}
+	remote := outside(t, &cfg)
+	f := plannedDomain{tenants: &tenants{t: t, n: withUsers(t, cfg)}}
+	waitFor(t, "outbound mail", f.n.outboundEnabled)
+	call(t, f.n, ops.DomainAdd, admin.Name{Name: "free.example"})
+	call(t, f.n, ops.UserAdd, admin.UserRequest{Address: neighbor, Hash: new(cheapPassword)})
+	f.setPlan(option.HourlyRecipients, "2")
+	_, server := addr(t, f.n, "managesieve")
+	if err := mailclient.ActivateScript(server, aliceAddr, "secret", `redirect "far@outside.example"; redirect "`+neighbor+`";`); err != nil {
+		t.Fatal(err)
+	}
+	receive := func(subject string) {
+		dial(t, f.n, "smtp").say("EHLO client.example.net", "250 ", "MAIL FROM:<carol@outside.example>", "250", "RCPT TO:<"+aliceAddr+">", "250",
+			"DATA", "354", "From: carol@outside.example\r\nSubject: "+subject+"\r\n\r\nhello\r\n.", "250")
+	}
+	arrived := func(n int) bool {
+		return f.inboxSize(neighbor) == n && remote.Copies("far@outside.example", "hello") == n
+	}
+	receive("first")
+	waitFor(t, "the first redirects", func() bool { return arrived(1) })
+	receive("second")
+	waitFor(t, "the second redirects to be deferred", func() bool {
+		deferred := 0
+		for _, m := range leaving(t, f.n, admin.OutgoingRequest{}) {
+			for _, r := range m.Recipients {
+				if r.Reply == storage.OverLimitReply {
+					deferred++
+				}
+			}
+		}
+		return deferred == 2
+	})
+	f.setPlan(option.HourlyRecipients, "4")
+	waitFor(t, "the second redirects", func() bool {
+		leaving(t, f.n, admin.OutgoingRequest{Change: admin.RetryOutgoing})
+		return arrived(2)
+	})
+}
+
+func TestMeetingLargerThanThePlanWaits(t *testing.T) {
+	t.Parallel()
+	cfg := config(t.TempDir())
+	remote := outside(t, &cfg)
+	x := newOutboxTest(t, cfg)
+	f := plannedDomain{tenants: &tenants{t: t, n: x.n}}
+	f.setPlan(option.HourlyRecipients, "2")
+	x.apply(x.change("One", withExternalGuests(3, "alice", "bob")...))
+	x.apply(x.change("Two", "alice", "bob", "g000@outside.example", "g001@outside.example", "g002@outside.example"))
+	x.sendUntil(x.hasMail("bob", 2), nil)
+	f.setPlan(option.HourlyRecipients, "6")
+	x.sendAll()
+	x.expect("alice") // no notice of a failure
+	waitFor(t, "the queue", func() bool { return len(leaving(t, x.n, admin.OutgoingRequest{})) == 0 })
+	for _, guest := range withExternalGuests(3) {
+		if n := remote.Copies(guest, "Invitation: One"); n != 1 {
+			t.Errorf("%s got %d invitations", guest, n)
+		}
+	}
 }
 
 func TestBlockListsApplyBetweenCustomers(t *testing.T) {

@@ -119,9 +119,15 @@ func (s *Service) Unblock(ctx context.Context, r admin.UnblockRequest) (res admi
 	if err != nil {
 		return res, err
 	}
-	res = admin.Unblocked{WasBlocked: c.Blocked(), OnHold: s.dir.SendHold(c.ID).Active()}
+	hold := s.dir.SendHold(c.ID)
+	res = admin.Unblocked{WasBlocked: c.Blocked(), OnHold: hold.Active()}
 	if !res.WasBlocked {
 		return res, nil
+	}
+	// A block does not record who set it, but the hold that Secure places with it does.
+	imposed := hold.Active() && hold.By.IsOperator() && directory.Hosting{Directory: s.dir}.HasPlan(c.Address.Domain)
+	if imposed && s.cfg.HoldOrigin(ctx) == directory.HeldByDomainAdmin {
+		return res, covey.Errorf(covey.Denied, "%w", covey.Bound("an operator has put this account on hold, so only an operator can unblock it"))
 	}
 	if s.BlockOf(c.ID) == admin.BlockedIncomplete && !r.Force {
 		return res, covey.Errorf(covey.Conflict, "account %s is not completely secured, so secure it again first; or add --force", c.Address)

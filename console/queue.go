@@ -273,16 +273,20 @@ func (v *request) changeQueue() error {
 	if action.button != "" && !v.confirmed() {
 		return v.confirmQueueChange(requests, action, back)
 	}
-	changed := 0
+	changed, skipped := 0, 0
 	for _, req := range requests {
 		req.Change = change
 		res, changeErr := v.outboundQueue().Change(v.ctx, req)
 		changed, err = changed+res.Messages, errors.Join(err, changeErr)
+		skipped += res.Skipped
 	}
 	notice := plural(changed, "message") + " " + action.result + "."
 	if err != nil {
 		e := v.explain(err)
 		return userError{e.Status, notice + " Others may not have been. " + e.Text}
+	}
+	if skipped > 0 {
+		notice += " Skipped " + plural(skipped, "message") + " that an operator holds."
 	}
 	if v.s.cfg.Control.OutboundHold() != nil && (change == admin.ReleaseOutgoing || change == admin.RetryOutgoing) {
 		notice += " Nothing is sent until the hold on all outbound mail ends."

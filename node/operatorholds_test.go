@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/node/admin"
@@ -193,6 +196,64 @@ func TestWhoEndsAHoldInTheQueue(t *testing.T) {
 	f.adminChanges(hold) // whose origin is not recorded
 	f.setPlan(option.MaxAccounts, "10")
 	f.wantQueueLocked()
+}
+
+func TestDomainAdminLearnsOfAnOperatorsHold(t *testing.T) {
+	f := newPlannedDomain(t)
+	token := call(t, f.n, ops.TokenCreate, admin.TokenRequest{Name: "customer", Role: admin.DomainAdmin, Domains: []string{"example.org"}})
+	api := newConsoleUser(t, f.n)
+	api.header.Set("Authorization", "Bearer "+token.Secret)
+	request := func(method, path, body string) *consoleUser {
+		return api.send(method, "/api/v1"+path, "application/json", strings.NewReader(body))
+	}
+	wantDenied := func() {
+		t.Helper()
+		path := "/queue/" + leaving(t, f.n, admin.OutgoingRequest{From: aliceAddr})[0].Delivery
+		for _, action := range []string{"hold", "release", "retry", "bounce"} {
+			request("POST", path+"/"+action, "").expect(403, "operator")
+		}
+		request("DELETE", path, "").expect(403, "operator")
+		request("POST", "/queue/release", `{"all":true}`).expect(403, "1 message")
+		request("POST", "/queue/release", `{"account":"`+bobAddr+`"}`).expect(200, "!skipped")
+	}
+	holdAndSubmit(t, f.n, "spam")
+	wantDenied()
+	api.get("/api/v1/held-accounts").expect(200, `"placed_by":"operator"`)
+	leaving(t, f.n, admin.OutgoingRequest{Change: admin.HoldOutgoing})
+	call(t, f.n, ops.SendingRelease, admin.Name{Name: aliceAddr})
+	wantDenied()
+
+	f.submit(bobAddr, "friend@far.example")
+	request("POST", "/queue/hold", `{"all":true}`).expect(200, `"messages":1`, `"skipped":1`)
+	call(t, f.n, ops.RoleSet, admin.RoleRequest{Address: bobAddr, Role: admin.DomainAdmin, Domains: []string{"example.org"}})
+	u := newConsoleUser(t, f.n).logIn("bob").get("/queue?from=example.org")
+	u.post("/queue/change", "do", "release", "until", fmt.Sprint(time.Now().Add(time.Hour).UnixNano()), "from", "example.org").expect(200, "1 message that an operator holds")
+}
+
+func TestWhoLiftsALoginBlock(t *testing.T) {
+	f := newPlannedDomain(t)
+	dir := f.n.engine.directory
+	block := func() {
+		c, err := dir.Credentials(t.Context(), directorytest.Address(t, aliceAddr))
+		if err == nil {
+			err = dir.SetLoginBlock(t.Context(), c, directory.BlockedForPassword)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	unblock := admin.UnblockRequest{Address: aliceAddr, Force: true}
+	adminCall(f, ops.UserSecure, admin.SecureRequest{Address: aliceAddr})
+	block()
+	adminCall(f, ops.UserUnblock, unblock)
+
+	call(t, f.n, ops.UserSecure, admin.SecureRequest{Address: aliceAddr})
+	block()
+	adminDenied(f, ops.UserUnblock, unblock)
+	call(t, f.n, ops.UserUnblock, unblock)
+	block()
+	f.setPlan(option.MaxAccounts, "unlimited")
+	adminCall(f, ops.UserUnblock, unblock)
 }
 
 func TestDeniedServicesStayInAPlan(t *testing.T) {

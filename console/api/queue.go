@@ -117,6 +117,7 @@ func (s *Server) getQueued(ctx context.Context, in *queuePath) (*response[queued
 type queueTally struct {
 	Messages   int `json:"messages" doc:"The number of messages that were changed."`
 	Recipients int `json:"recipients"`
+	Skipped    int `json:"skipped,omitempty" doc:"The number of messages that an operator holds, which the admin of a domain with a plan cannot change."`
 }
 
 func (s *Server) changeQueued(ctx context.Context, id string, change admin.OutgoingChange) (queueTally, error) {
@@ -155,7 +156,7 @@ func (s *Server) changeQueue(change admin.OutgoingChange) func(context.Context, 
 			return nil, fail(covey.Invalid, "specify either a filter (ids, to, from, account, since, until) or all")
 		}
 		res, err := s.cfg.Control.OutboundQueue().Change(ctx, admin.OutgoingRequest{Deliveries: b.IDs, To: b.To, From: b.From, Account: b.Account, Since: b.Since, Until: b.Until, Change: change})
-		return respond(queueTally{Messages: res.Messages, Recipients: res.Recipients}, err)
+		return respond(queueTally{Messages: res.Messages, Recipients: res.Recipients, Skipped: res.Skipped}, err)
 	}
 }
 

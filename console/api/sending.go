@@ -76,7 +76,7 @@ func (s *Server) holdAccount(ctx context.Context, in *holdAccountInput) (*noCont
 func (s *Server) endHold(op ops.Op[admin.Name, admin.HeldMail]) func(context.Context, *sendingPath) (*response[queueTally], error) {
 	return func(ctx context.Context, in *sendingPath) (*response[queueTally], error) {
 		res, err := call(ctx, s, op, admin.Name{Name: in.Address})
-		return respond(queueTally(res), err)
+		return respond(queueTally{Messages: res.Messages, Recipients: res.Recipients}, err)
 	}
 }
 

@@ -60,6 +60,9 @@ const (
 type OutgoingPage struct {
 	Messages []Outgoing `json:"messages"` // may be empty even if more pages follow
 	Next     uint64     `json:"next"`     // the After value for the next page; 0 on the last page
+
+	// Skipped counts the messages that a domain admin's change left alone because an operator holds them.
+	Skipped int `json:"skipped,omitempty"`
 }
 
 // Outgoing is a message in the outbound queue.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/dnscheck"
 	"github.com/covey-mail/covey/node/internal/leavers"
@@ -48,13 +49,18 @@ type ChangeResult struct {
 	Tally                // what was changed
 	Unchanged   []string // requested delivery IDs that had nothing to change
 	StalledNode string   // a dead node whose unfinished deliveries were retried, and may arrive twice
+	Skipped     int      // messages that an operator holds, which a domain admin cannot change
 }
 
 // Change applies req.Change to all matching messages. If a shard fails, the others are still changed, and
-// the result is valid despite the error.
+// the result is valid despite the error. The error is Denied if messages were skipped, and either they
+// were selected by ID or nothing was changed.
 func (q OutboundQueue) Change(ctx context.Context, req admin.OutgoingRequest) (ChangeResult, error) {
 	res, err := queues.OutboundQueue(q).Change(ctx, req)
-	return ChangeResult{Tally: Tally(res.Tally), Unchanged: res.Unchanged, StalledNode: res.StalledNode}, err
+	if err == nil && res.Skipped > 0 && (len(req.Deliveries) > 0 || res.Messages == 0) {
+		err = covey.Errorf(covey.Denied, "%w", covey.Bound("only an operator can change mail that an operator holds: skipped "+textclean.Plural(res.Skipped, "message")))
+	}
+	return ChangeResult{Tally: Tally(res.Tally), Unchanged: res.Unchanged, StalledNode: res.StalledNode, Skipped: res.Skipped}, err
 }
 
 // LeaveLookups are the operations with which the CLI and the console check a LeaveRequest before they

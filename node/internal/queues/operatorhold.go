@@ -41,17 +41,19 @@ func (s *Service) holdMark(ctx context.Context, r *admin.OutgoingRequest, m *sto
 	return fixedtext.HeldByOperator
 }
 
-// dropOperatorHolds removes the recipients that a domain admin may not change.
-func (s *Service) dropOperatorHolds(ctx context.Context, r *admin.OutgoingRequest, list []storage.OutgoingMessage) []storage.OutgoingMessage {
-	if !byDomainAdmin(r) {
-		return list
+// dropOperatorHolds removes the recipients that a domain admin may not change, and counts their messages.
+func (s *Service) dropOperatorHolds(ctx context.Context, r *admin.OutgoingRequest, list []storage.OutgoingMessage) (_ []storage.OutgoingMessage, skipped int) {
+	if r.Change == "" || !byDomainAdmin(r) {
+		return list, 0
 	}
+	list = s.dropByAuthor(&admin.OutgoingRequest{Author: r.Author}, list) // count only the mail that r selects
 	former := s.cfg.Directory.FormerHolds()
 	for i := range list {
 		m := &list[i]
 		if !s.underPlan(ctx, m) {
 			continue
 		}
+		selected := len(m.Recipients)
 		disabled := s.cfg.Scheduled.Holds(r.Shard, m)
 		m.Recipients = slices.DeleteFunc(m.Recipients, func(rcpt storage.OutgoingRecipient) bool {
 			origins := s.holdOrigins(m, &rcpt, former)
@@ -65,8 +67,11 @@ func (s *Service) dropOperatorHolds(ctx context.Context, r *admin.OutgoingReques
 			}
 			return rcpt.Reply == fixedtext.HeldByOperator || !disabled // an unknown origin counts as the operator
 		})
+		if len(m.Recipients) < selected {
+			skipped++
+		}
 	}
-	return slices.DeleteFunc(list, func(m storage.OutgoingMessage) bool { return len(m.Recipients) == 0 })
+	return slices.DeleteFunc(list, func(m storage.OutgoingMessage) bool { return len(m.Recipients) == 0 }), skipped
 }
 
 // holdOrigins returns who placed each of the holds on current and former users that cover a recipient.

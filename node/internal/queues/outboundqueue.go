@@ -79,6 +79,7 @@ func (q OutboundQueue) Count(ctx context.Context, req admin.OutgoingRequest, lim
 type ChangeResult struct {
 	Tally              // what was changed
 	Unchanged []string // requested delivery IDs that had nothing to change
+	Skipped   int      // see admin.OutgoingPage
 
 	// StalledNode is a dead node whose unfinished deliveries were retried, if any. Their recipients
 	// may receive duplicates.
@@ -99,6 +100,9 @@ func (q OutboundQueue) Change(ctx context.Context, req admin.OutgoingRequest) (r
 			}
 		}
 	})
+	for _, c := range w.cursors {
+		res.Skipped += c.skipped
+	}
 	return res, cmp.Or(err, w.incomplete("changed"))
 }
 
@@ -111,6 +115,7 @@ type queueWalk struct {
 type shardCursor struct {
 	req      admin.OutgoingRequest // requests the next page
 	messages []admin.Outgoing      // unread part of the current page
+	skipped  int                   // in all pages so far
 	done     bool                  // no more pages, or err is set
 	err      error
 }
@@ -140,6 +145,7 @@ func (w *queueWalk) fill(ctx context.Context) error {
 			for len(c.messages) == 0 && !c.done {
 				page, err := w.page(ctx, c.req)
 				c.messages = page.Messages
+				c.skipped += page.Skipped
 				c.req.After = page.Next
 				c.err = err
 				c.done = err != nil || page.Next == 0

@@ -70,12 +70,13 @@ func (s *Service) localOutgoingPage(ctx context.Context, r admin.OutgoingRequest
 	if err != nil {
 		return page, err
 	}
-	found = s.dropByAuthor(&r, found)
 	if len(r.Domains) > 0 {
 		found = s.dropPreviousOwners(found)
 	}
+	found, skipped := s.dropOperatorHolds(ctx, &r, found)
+	found = s.dropByAuthor(&r, found)
 	if r.Change != "" {
-		found, err = s.changeOutgoing(ctx, &r, s.dropOperatorHolds(ctx, &r, found))
+		found, err = s.changeOutgoing(ctx, &r, found)
 		if err != nil {
 			return page, err
 		}
@@ -84,7 +85,7 @@ func (s *Service) localOutgoingPage(ctx context.Context, r admin.OutgoingRequest
 		found = s.dropHeld(ctx, found)
 	}
 	former := s.cfg.Directory.FormerHolds()
-	page = admin.OutgoingPage{Messages: make([]admin.Outgoing, len(found)), Next: next}
+	page = admin.OutgoingPage{Messages: make([]admin.Outgoing, len(found)), Next: next, Skipped: skipped}
 	for i := range found {
 		page.Messages[i] = describeOutgoing(&r, &found[i])
 		s.explainRemoved(&page.Messages[i], &found[i])

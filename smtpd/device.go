@@ -85,9 +85,12 @@ func (d *device) qualify(arg string) string {
 
 // resolve adds a recipient to the transaction, and returns its index.
 func (s *session) resolve(ctx context.Context, to covey.Address) (int, error) {
-	to = s.c.srv.nodePostmaster(to)
-	if err := s.checkPending(to); err != nil {
-		return 0, err
+	switch {
+	case !s.c.srv.isPending(to.Domain):
+	case strings.EqualFold(to.String(), "postmaster@"+s.c.srv.cfg.Hostname): // someone has signed up with that name
+		to.Domain = ""
+	case s.isTrusted(): // unlike a gateway's mail, its mail has not followed the MX
+		return 0, newReply(550, 5, 7, 1, "Relaying denied: the recipient's domain is not activated yet")
 	}
 	if s.device == nil {
 		return s.tx.rcpts.Add(ctx, to)

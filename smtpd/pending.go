@@ -1,10 +1,9 @@
 package smtpd
 
 import (
-	"strings"
-
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/inbound"
 )
 
 // isPending reports whether a domain is hosted here, but has not been activated.
@@ -12,29 +11,26 @@ func (s *Server) isPending(domain string) bool {
 	return s.svc.Routes != nil && directory.Hosting{Directory: s.svc.Routes}.Pending(domain)
 }
 
-// nodePostmaster returns <postmaster> for postmaster@hostname if someone has signed up with the host name as
-// a domain. Other addresses are unchanged.
-func (s *Server) nodePostmaster(to covey.Address) covey.Address {
-	if strings.EqualFold(to.Local, "postmaster") && strings.EqualFold(to.Domain, s.cfg.Hostname) && s.isPending(to.Domain) {
-		to.Domain = ""
-	}
-	return to
-}
-
-// checkPending returns Denied if a trusted client writes to a pending domain. Such a client has not
-// followed the MX, so for it the domain is external, and it may not relay. A gateway passes on what the MX
-// has led to it. So does an LMTP client, which would have to bounce mail that it has already accepted.
-func (s *session) checkPending(to covey.Address) error {
+// isTrusted reports whether the client is in a trusted network, and is not a gateway or an old server.
+func (s *session) isTrusted() bool {
 	checker := s.c.srv.svc.Inbound
-	trusted := s.c.kind == MX && s.tx.route == nil && checker != nil && checker.Trusts(s.c.raw.Remote())
-	if trusted && s.c.srv.isPending(to.Domain) {
-		return covey.Errorf(covey.Denied, "domain %.64q has not been activated", to.Domain)
-	}
-	return nil
+	return s.c.kind == MX && checker != nil && checker.Trusts(s.c.raw.Remote()) && s.clientRoute() == nil
 }
 
-// rejectsSenderDomain reports whether RefuseStrangers applies to a sender's domain. A pending domain still
-// sends from its present servers, so its mail is only marked.
-func (s *Server) rejectsSenderDomain(domain string) bool {
-	return s.cfg.Strangers == RefuseStrangers && s.cfg.Local(domain) && !s.isPending(domain)
+// rejectsSenderDomain reports whether RefuseStrangers rejects a sender's domain without waiting for a verdict.
+func (s *session) rejectsSenderDomain(domain string) bool {
+	srv := s.c.srv
+	return srv.cfg.Strangers == RefuseStrangers && srv.cfg.Local(domain) && (!srv.isPending(domain) || s.isTrusted())
+}
+
+// checkPendingSender applies RefuseStrangers to a pending domain. Mail that passes SPF or DKIM is accepted,
+// or anyone could block a domain's mail by signing up with it.
+func (s *session) checkPendingSender(v *inbound.Verdict) error {
+	switch {
+	case !s.tx.spoofed || s.c.srv.cfg.Strangers != RefuseStrangers, v.Authenticated && s.c.srv.isPending(v.DMARC.Domain):
+		return nil
+	case v.SPF.Result == inbound.TempError || v.DMARC.Result == inbound.TempError:
+		return covey.Errorf(covey.Unavailable, "cannot verify the sender: DNS lookup failed")
+	}
+	return replySpoofed
 }

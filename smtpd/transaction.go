@@ -58,7 +58,7 @@ func (s *session) begin(m mailArgs) *smtp.SMTPError {
 	}
 	spoofed := s.checksSpoofing() && s.c.srv.cfg.Local(m.from.Domain)
 	route := s.clientRoute()
-	if spoofed && s.c.srv.rejectsSenderDomain(m.from.Domain) && (route == nil || route.Kind != routing.Split) {
+	if spoofed && s.rejectsSenderDomain(m.from.Domain) && (route == nil || route.Kind != routing.Split) {
 		return replySpoofed
 	}
 	if m.hold.requested() && !s.c.srv.svc.Delivery.Holds() {
@@ -99,7 +99,7 @@ func (s *session) checkSender(m mailArgs, anySender bool) error {
 	if err := s.c.srv.svc.Logon.Allowed(s.c.ctx, *s.user); err != nil {
 		return err
 	}
-	if dir := s.c.srv.svc.Routes; dir != nil && (directory.Hosting{Directory: dir}).Pending(s.user.Address.Domain) {
+	if s.c.srv.isPending(s.user.Address.Domain) {
 		return directory.ErrNotActivated
 	}
 	switch {
@@ -328,7 +328,7 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 		if s.tx.route != nil {
 			s.checkRelayed(raw)
 		}
-		if rejects := s.c.srv.rejectsSenderDomain; s.tx.spoofed && (rejects(s.tx.from.Domain) || fromLocal(raw, rejects)) {
+		if s.tx.spoofed && (s.rejectsSenderDomain(s.tx.from.Domain) || fromLocal(raw, s.rejectsSenderDomain)) {
 			return delivery.Receipt{}, replySpoofed
 		}
 		if s.tx.spoofed && s.tx.checks == nil { // otherwise the verdict has the mark

@@ -61,6 +61,9 @@ func (s *session) check(start []byte, data io.Reader) (io.Reader, verdictFunc) {
 	}
 	return tx.checks.Read(d), func(ctx context.Context) (v *inbound.Verdict, err error) {
 		tx.verdict, err = tx.checks.Finish(ctx)
+		if err == nil {
+			err = s.checkPendingSender(tx.verdict)
+		}
 		return tx.verdict, err
 	}
 }

@@ -172,6 +172,10 @@ func (w *worker) dial(ctx context.Context, to client.Server) (others load, err e
 	before := *p.conns[to.Addr]
 	s.mu.Unlock()
 	conn, to, err := s.dial(ctx, to)
+	if err == nil && s.cfg.isPending(w.site.key) && s.cfg.isNode(conn.ServerName()) { // its MX has another name for a node
+		conn.Close()
+		err = errNotActivated
+	}
 	s.mu.Lock()
 	others = *p.conns[to.Addr]
 	others.dialing = before.dialing - 1 + others.dials - before.dials

@@ -81,7 +81,7 @@ type Config struct {
 	Deliver func(ctx context.Context, id covey.ShardID, m *storage.OutgoingMessage) []error
 
 	// PendingSince reports whether a domain is hosted here but not activated, and since when. Local must
-	// be false for such a domain. Hostnames returns the names of all nodes. Both may be nil.
+	// be false for it. PendingSince may be nil; otherwise it needs DomainCreated, and all nodes' Hostnames.
 	PendingSince func(domain string) (since time.Time, pending bool)
 	Hostnames    func() []string
 

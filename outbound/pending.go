@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey/internal/submitter"
 	"github.com/covey-mail/covey/outbound/mx"
 	"github.com/covey-mail/covey/storage"
 )
@@ -67,11 +66,10 @@ func (c *Config) localRouteOf(m *storage.OutgoingMessage, to *storage.OutgoingRe
 // the mail that was queued while it was active.
 func (c *Config) mayUseKey(domain string, m *storage.OutgoingMessage) bool {
 	since, pending := c.pendingSince(domain)
-	if !pending || c.DomainCreated == nil {
-		return c.maySign(domain, m)
+	if pending && (m.Time.After(since) || !c.DomainCreated(domain).Before(since)) {
+		return false
 	}
-	created := c.DomainCreated(domain)
-	return created.Before(since) && !m.Time.After(since) && submitter.MaySign(created, m.Time)
+	return c.maySign(domain, m)
 }
 
 // route returns a domain's MX hosts. If the domain is pending and they lead back to this cluster, it
@@ -81,24 +79,20 @@ func (c *Config) route(ctx context.Context, domain string) (mx.Route, error) {
 	if c.PendingSince == nil || !c.isPending(domain) && !c.Local(domain) { // it may have been activated during the lookup
 		return route, err
 	}
-	var dnsErr *mx.Error
-	if errors.As(err, &dnsErr) && (dnsErr.Reason == mx.Loop || dnsErr.Reason == mx.Forbidden) { // Forbidden includes our own addresses
+	if dnsErr, ok := errors.AsType[*mx.Error](err); ok && (dnsErr.Reason == mx.Loop || dnsErr.Reason == mx.Forbidden) { // Forbidden includes our own addresses
 		return route, errNotActivated
 	}
-	if err != nil || c.Hostnames == nil {
-		return route, err
-	}
-	nodes := c.Hostnames() // the resolver knows only this node's name
-	isNode := func(h mx.Host) bool {
-		return slices.ContainsFunc(nodes, func(name string) bool { return strings.EqualFold(name, h.Name) })
-	}
-	switch i := slices.IndexFunc(route.Hosts, isNode); {
-	case i == 0:
+	switch i := slices.IndexFunc(route.Hosts, func(h mx.Host) bool { return c.isNode(h.Name) }); {
+	case i == 0: // the resolver knows only this node's name
 		return route, errNotActivated
 	case i > 0:
 		route.Hosts = route.Hosts[:i]
 	}
-	return route, nil
+	return route, err
+}
+
+func (c *Config) isNode(host string) bool {
+	return slices.ContainsFunc(c.Hostnames(), func(name string) bool { return strings.EqualFold(name, host) })
 }
 
 // An activationWatch remembers the pending domains that have had mail in a shard's queue, so that the mail

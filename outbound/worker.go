@@ -107,9 +107,6 @@ func (w *worker) send(j job) []storage.AttemptResult {
 			remote.Message.Recipients = append(remote.Message.Recipients, r)
 		}
 	}
-	if len(local.Message.Recipients) == 0 {
-		return w.sendAll(j)
-	}
 	return append(s.deliver(s.sending, local), w.sendAll(remote)...)
 }
 

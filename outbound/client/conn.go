@@ -29,6 +29,7 @@ type Conn struct {
 	conn       net.Conn // raw, or the TLS connection over it
 	in         *bufio.Reader
 	out        *bufio.Writer     // write errors are sticky
+	name       string            // from the reply to EHLO
 	extensions map[string]string // EHLO keywords in upper case, with their parameters
 	ctx        context.Context   // context of the current call
 	err        *Error            // why the connection is unusable; nil while it is usable
@@ -42,6 +43,9 @@ func (c *Conn) Offers(extension string) bool {
 	_, ok := c.extensions[extension]
 	return ok
 }
+
+// ServerName returns the host name in the server's reply to EHLO, or "".
+func (c *Conn) ServerName() string { return c.name }
 
 // Limit returns a value from the server's LIMITS extension (RFC 9422), such as MAILMAX, or 0 if it is
 // missing or invalid.

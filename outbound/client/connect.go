@@ -82,6 +82,7 @@ func (c *Conn) hello(s Stage) *Error {
 		}
 		return err
 	}
+	c.name, _, _ = strings.Cut(r.Lines[0], " ")
 	for _, line := range r.Lines[1:] {
 		// Servers that predate RFC 2554 advertise AUTH=LOGIN, often in addition to the standard
 		// form.

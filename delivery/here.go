@@ -154,6 +154,9 @@ func (s *Service) expandQueued(ctx context.Context, a storage.Addressee, accepte
 		if err := s.cfg.Forward.checkActivated(to); err != nil { // the retry goes to its MX
 			return Recipient{}, err
 		}
+		if s.recordsOwners() && !s.hostedSince(to.Domain, accepted) { // it was outbound mail, so no former account was meant
+			return s.expand(ctx, to)
+		}
 		return s.expandAt(ctx, to, accepted)
 	}
 	members, err := s.resolved(ctx, a.Forward.Resolution)

@@ -2,7 +2,7 @@ package directory
 
 import (
 	"cmp"
-	"maps"
+	"strconv"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -31,10 +31,8 @@ func (d domain) withOptions(changes option.Set) option.Set {
 	if !d.pending() || updated[option.Pending].Text == option.On {
 		return updated
 	}
-	result := make(option.Set)
-	maps.Copy(result, updated)
-	result[option.Activated] = option.Value{Text: option.On, Changed: changes[option.Pending].Changed}
-	return result
+	now := changes[option.Pending].Changed
+	return updated.With(option.NewSet(map[string]string{option.Activated: strconv.FormatInt(now.Unix(), 10)}, now))
 }
 
 // A pendingRule decides about mail that an alias or an account passes on. It accepts domain names in
@@ -50,10 +48,7 @@ func (p pendingRule) isPending(name string) bool {
 // the holder domain. A pending domain alias and its pending primary count as one domain.
 func (p pendingRule) followsMX(holder string, to covey.Address) bool {
 	target := to.Key().Domain
-	if !p.isPending(target) {
-		return false
-	}
-	return !p.isPending(holder) || p.primary(holder) != p.primary(target)
+	return p.isPending(target) && (!p.isPending(holder) || p.primary(holder) != p.primary(target))
 }
 
 // primary returns the domain that a domain alias stands for, and otherwise the domain itself.

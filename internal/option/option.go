@@ -32,7 +32,7 @@ const (
 	// SuspensionLifted is the Unix time at which Suspended was last removed. Only the directory sets it.
 	SuspensionLifted = "suspension_lifted"
 
-	// Activated is On, and changes whenever Pending is removed. Only the directory sets it.
+	// Activated is the Unix time at which Pending was last removed. Only the directory sets it.
 	Activated = "activated"
 )
 

@@ -40,7 +40,7 @@ type signup struct {
 	sent   int
 }
 
-func newSignup(t *testing.T) *signup {
+func newSignup(t *testing.T, changes ...func(*Config)) *signup {
 	s := &signup{t: t, dns: dnsstub.Start(t, 0), mx: mxstub.New(t, mxstub.Config{Name: "mx.outside.example"})}
 	s.mx.Script(func(line string) mxstub.Step {
 		switch {
@@ -65,6 +65,9 @@ func newSignup(t *testing.T) *signup {
 	cfg.Inbound.Trusted = []string{signupTrusted + "/32", signupGateway + "/32"}
 	cfg.Outbound = OutboundConfig{Resolver: []string{s.dns.Addr()}, Port: int(at.Port()), Allow: []string{"127.0.0.0/8"}}
 	cfg.Limits.LocalSenders = "refuse"
+	for _, change := range changes {
+		change(&cfg)
+	}
 	s.n = withUsers(t, cfg)
 	call(t, s.n, ops.DomainAdd, admin.Name{Name: "firm.test"})
 	s.addUser(signupCEO)
@@ -145,6 +148,19 @@ func (s *signup) queued() (list []admin.OutgoingRecipient) {
 		}
 	}
 	return list
+}
+
+// changeQueued changes the queued mail for firm.test.
+func (s *signup) changeQueued(change admin.OutgoingChange) {
+	for shard := range covey.ShardID(s.n.cfg.Cluster.Shards) {
+		call(s.t, s.n, ops.OutgoingMail, admin.OutgoingRequest{Shard: shard + 1, To: "firm.test", Change: change})
+	}
+}
+
+// awaitNextSecond makes what follows newer than the queued mail, whose times are whole seconds.
+func (s *signup) awaitNextSecond() {
+	start := time.Now()
+	waitFor(s.t, "the next second", func() bool { return time.Now().Unix() > start.Unix() })
 }
 
 // awaitReply waits until a queued recipient has been deferred with the given text.
@@ -326,8 +342,7 @@ func TestQueuedMailIsDeliveredAfterActivation(t *testing.T) {
 			s.setPending("firm.test", "on")
 			s.submit("late@firm.test")
 			s.awaitReply(reply)
-			queued := time.Now()
-			waitFor(t, "the next second", func() bool { return time.Now().Unix() > queued.Unix() })
+			s.awaitNextSecond()
 			s.addUser("late@firm.test") // it is newer than the message, but no new owner of its address
 			s.setPending("firm.test", "off")
 			s.expect("the activation", signupCopies{}, signupCopies{hosted: 1})
@@ -357,9 +372,7 @@ func TestAcceptedMailWhenADomainReturnsToPending(t *testing.T) {
 	waitFor(t, "the waiting copies are stored", func() bool { return s.copies().hosted == 4 })
 
 	s.dns.Set("firm.test", "MX", "10 mx.outside.example.")
-	for shard := range covey.ShardID(s.n.cfg.Cluster.Shards) {
-		call(t, s.n, ops.OutgoingMail, admin.OutgoingRequest{Shard: shard + 1, To: "firm.test", Change: admin.RetryOutgoing})
-	}
+	s.changeQueued(admin.RetryOutgoing)
 	s.expect("all three messages", signupCopies{}, signupCopies{mx: 1, hosted: 4})
 }
 

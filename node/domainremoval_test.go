@@ -137,12 +137,16 @@ func TestRemoveDomainTwiceWhileItsAdminAddsAccounts(t *testing.T) {
 	})
 	for range 2 {
 		wg.Go(func() {
-			if _, err := try(t, f.n, ops.DomainRemoveAll, ops.DomainRemoval{Domain: rival}); err != nil && !errors.Is(err, covey.NotFound) {
+			_, err := try(t, f.n, ops.DomainRemoveAll, ops.DomainRemoval{Domain: rival})
+			if err != nil && !errors.Is(err, covey.NotFound) && !strings.Contains(err.Error(), "can be repeated") {
 				t.Error(err)
 			}
 		})
 	}
 	wg.Wait()
+	if _, err := try(t, f.n, ops.DomainRemoveAll, ops.DomainRemoval{Domain: rival}); err != nil && !errors.Is(err, covey.NotFound) {
+		t.Error(err)
+	}
 	if left := call(t, f.n, ops.DomainList, admin.Empty{}); len(left) != 1 {
 		t.Errorf("domains left: %+v", left)
 	}

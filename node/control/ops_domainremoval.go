@@ -13,7 +13,7 @@ import (
 
 // domainRemovalOperations needs the Server, because the removal runs other operations in the caller's name.
 func domainRemovalOperations(s *Server) []row {
-	svc := domainremoval.New(domainremoval.Config{
+	svc := &domainremoval.Service{
 		Directory:     s.cfg.Directory,
 		Outbound:      s.queues.WholeQueue,
 		LocalQueue:    s.queues.LocalQueue,
@@ -22,7 +22,7 @@ func domainRemovalOperations(s *Server) []row {
 		UserRemove:    runByName(s, ops.UserRemove),
 		AliasRemove:   runByName(s, ops.AliasRemove),
 		DomainRemove:  runByName(s, ops.DomainRemove),
-	})
+	}
 	return []row{newRow(ops.DomainRemoveAll, changesOther, svc.Remove, nil)}
 }
 

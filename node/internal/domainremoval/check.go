@@ -12,27 +12,25 @@ import (
 	"github.com/covey-mail/covey/node/internal/queues"
 )
 
-func (r *removal) reject(format string, args ...any) error {
-	return covey.Errorf(covey.InUse, "nothing was removed, because "+format, args...)
-}
+func inUse(format string, args ...any) error { return covey.Errorf(covey.InUse, format, args...) }
 
 // checkDependents returns an error if an account or alias cannot be removed, or the rest of the cluster needs it.
 func (r *removal) checkDependents(ctx context.Context) error {
-	for i, d := range r.domains {
-		if i > 0 && d.Accounts > 0 {
-			return r.reject("the domain alias %s has accounts of its own; first run `covey domain remove --with-accounts %[1]s`", d.Name)
+	for _, d := range r.domains[1:] {
+		if d.Accounts > 0 {
+			return inUse("the domain alias %s has accounts of its own; first run `covey domain remove --with-accounts %[1]s`", d.Name)
 		}
-		err := r.eachAliasPage(d, func(page []directory.Alias) error {
-			for _, a := range page {
-				if a.Origin == directory.FromOutside && r.InSource(ctx, a.Address) {
-					return r.reject("the alias %s comes from SQL or LDAP; remove the domain's aliases there first", a)
-				}
+	}
+	err := r.eachAliasPage(func(page []directory.Alias) error {
+		for _, a := range page {
+			if a.Origin == directory.FromOutside && r.InSource(ctx, a.Address) {
+				return inUse("the alias %s comes from SQL or LDAP; remove the domain's aliases there first", a)
 			}
-			return nil
-		})
-		if err != nil {
-			return err
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
 	routed := make(map[covey.AccountID]string)
 	for _, route := range r.Directory.Routes().All() {
@@ -40,7 +38,7 @@ func (r *removal) checkDependents(ctx context.Context) error {
 			routed[route.Account] = route.Name()
 		}
 	}
-	return r.eachAccountPage(r.domains[0], func(page []directory.Account) error {
+	return r.eachAccountPage(func(page []directory.Account) error {
 		for _, a := range page {
 			if err := r.checkAccount(ctx, a, routed[a.ID]); err != nil {
 				return err
@@ -54,20 +52,20 @@ func (r *removal) checkDependents(ctx context.Context) error {
 func (r *removal) checkAccount(ctx context.Context, a directory.Account, route string) error {
 	switch {
 	case r.Directory.Role(a.ID).Role == directory.Operator:
-		return r.reject("%s is an operator; first run `covey role remove %[1]s`", a.Address)
+		return inUse("%s is an operator; first run `covey role remove %[1]s`", a.Address)
 	case route != "":
-		return r.reject("the route %s needs the account %s; change or remove that route first", route, a.Address)
+		return inUse("the route %s needs the account %s; change or remove that route first", route, a.Address)
 	case r.SendsHostMail(a):
-		return r.reject("%s is the sender of host mail; choose another account first", a.Address)
+		return inUse("%s is the sender of host mail; choose another account first", a.Address)
 	case a.Origin == directory.FromOutside && r.InSource(ctx, a.Address):
-		return r.reject("the account %s comes from SQL or LDAP; remove the domain's accounts there first", a.Address)
+		return inUse("the account %s comes from SQL or LDAP; remove the domain's accounts there first", a.Address)
 	}
 	err := r.Directory.CheckNotCopying(a.ID)
 	if err == nil {
 		err = r.Directory.CheckNotReceiving(a.ID)
 	}
 	if err != nil {
-		return r.reject("%s is in use: %v", a.Address, err)
+		return inUse("%s is in use: %v", a.Address, err)
 	}
 	return nil
 }
@@ -80,8 +78,17 @@ func (r *removal) sent() (req admin.OutgoingRequest) {
 	return req
 }
 
-// checkQueues returns an error unless it is certain that no mail from or for the domains is queued.
-func (r *removal) checkQueues(ctx context.Context) error {
+// checkQueues reports whether a forced removal leaves mail queued. Without force, that is an error.
+func (r *removal) checkQueues(ctx context.Context, force bool) (queued bool, err error) {
+	err = r.searchQueues(ctx)
+	if force {
+		return err != nil, nil
+	}
+	return false, err
+}
+
+// searchQueues returns an error unless it is certain that no mail from or for the domains is queued.
+func (r *removal) searchQueues(ctx context.Context) error {
 	const remedy = "; try again later, or force the removal"
 	name := r.domains[0].Name
 	filters := []admin.OutgoingRequest{r.sent()}
@@ -95,7 +102,7 @@ func (r *removal) checkQueues(ctx context.Context) error {
 			return err
 		}
 		if len(list.Messages) > 0 {
-			return r.reject("mail from or for %s is in the outbound queue, such as delivery %s"+remedy, name, list.Messages[0].Delivery)
+			return inUse("mail from or for %s is in the outbound queue, such as delivery %s"+remedy, name, list.Messages[0].Delivery)
 		}
 		complete = complete && len(list.Unavailable) == 0
 	}
@@ -106,12 +113,12 @@ func (r *removal) checkQueues(ctx context.Context) error {
 	inDomains := func(to admin.QueuedRecipient) bool { return r.includes(naming.DomainOf(to.Address)) }
 	for _, q := range local.Deliveries {
 		if r.includes(naming.DomainOf(q.Sender)) || slices.ContainsFunc(q.Recipients, inDomains) {
-			return r.reject("mail from or for %s is queued for local delivery, such as delivery %s"+remedy, name, q.Delivery)
+			return inUse("mail from or for %s is queued for local delivery, such as delivery %s"+remedy, name, q.Delivery)
 		}
 		complete = complete && q.Left <= len(q.Recipients)
 	}
 	if !complete || len(local.Silent) > 0 || local.Total > len(local.Deliveries) {
-		return r.reject("some queues are unavailable or too long to search, so mail from or for %s may be queued"+remedy, name)
+		return inUse("some queues are unavailable or too long to search, so mail from or for %s may be queued"+remedy, name)
 	}
 	return nil
 }

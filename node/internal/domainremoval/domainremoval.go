@@ -15,7 +15,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
-	"github.com/covey-mail/covey/internal/option"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/queues"
@@ -24,11 +24,10 @@ import (
 const (
 	pageSize    = 1000 // accounts or aliases
 	concurrency = 8    // removals in flight, so that they share commits
-	maxPasses   = 5    // over a domain that keeps getting new accounts or aliases
 )
 
-// A Config holds the dependencies of a Service. All fields are required.
-type Config struct {
+// A Service removes domains. All fields are required. It is safe for concurrent use, also for the same domain.
+type Service struct {
 	Directory *directory.Service
 
 	Outbound   func() queues.OutboundQueue
@@ -41,22 +40,16 @@ type Config struct {
 	UserRemove, AliasRemove, DomainRemove func(ctx context.Context, name string) error
 }
 
-// A Service removes domains. It is safe for concurrent use, also for the same domain.
-type Service struct{ cfg Config }
-
-// New returns a Service.
-func New(cfg Config) *Service { return &Service{cfg} }
-
 // A removal is a call of Remove in progress.
 type removal struct {
-	Config
+	*Service
 	domains           []directory.Domain // the requested one first, and each domain alias after its target
 	accounts, aliases atomic.Int64       // removed so far
 }
 
 // Remove removes a domain and everything in it. It changes nothing if it can tell that it would not finish.
 func (s *Service) Remove(ctx context.Context, req ops.DomainRemoval) (ops.RemovedDomain, error) {
-	r := &removal{Config: s.cfg}
+	r := &removal{Service: s}
 	if err := r.Directory.CatchUp(ctx); err != nil {
 		return ops.RemovedDomain{}, err
 	}
@@ -64,24 +57,23 @@ func (s *Service) Remove(ctx context.Context, req ops.DomainRemoval) (ops.Remove
 	if err != nil {
 		return result, err
 	}
-	if err := r.checkDependents(ctx); err != nil {
-		return result, err
+	err = r.checkDependents(ctx)
+	if err == nil {
+		result.Queued, err = r.checkQueues(ctx, req.Force)
 	}
-	queued := r.checkQueues(ctx)
-	if queued != nil && !req.Force {
-		return result, queued
+	if err != nil {
+		return result, fmt.Errorf("nothing was removed: %w", err)
 	}
-	result.Queued = queued != nil
 	if req.DryRun {
 		return result, nil
 	}
-	if result.Queued {
-		r.leaveQueued(ctx)
+	result.Queued, err = r.removeAll(ctx, req.Force)
+	if err != nil {
+		return result, fmt.Errorf("the removal of %s is incomplete, and can be repeated: %w", result.Domain, err)
 	}
-	err = r.removeAll(ctx)
 	result.Accounts = r.accounts.Load()
 	result.Aliases = r.aliases.Load()
-	return result, err
+	return result, nil
 }
 
 // survey finds the domain and its domain aliases, and counts what they have.
@@ -117,42 +109,47 @@ func (r *removal) includes(name string) bool {
 
 // removeAll starts with the accounts, so that an interrupted removal has lost as little as possible:
 // unlike aliases, they can be recovered.
-func (r *removal) removeAll(ctx context.Context) error {
-	name := r.domains[0].Name
-	for pass := 1; ; pass++ {
-		err := r.removeOnce(ctx)
-		if err == nil {
-			return nil
+func (r *removal) removeAll(ctx context.Context, force bool) (queued bool, err error) {
+	// Only the first few notices are shown, and those about the domain matter most.
+	var minor []string
+	deferNotices := notice.With(ctx, func(text string) { minor = append(minor, text) })
+	defer func() {
+		for _, text := range minor {
+			notice.Add(ctx, text)
 		}
-		notEmpty := errors.Is(err, covey.Denied)
-		if !notEmpty || pass == maxPasses {
-			return fmt.Errorf("the removal of %s is incomplete, and can be repeated: %w", name, err)
-		}
-		// The customer's admin is still creating accounts or aliases, which a suspension stops. It is
-		// rejected during an upgrade, and then the next pass may succeed anyway.
-		_ = directory.Options{Directory: r.Directory}.ChangeDomain(ctx, name, map[string]string{option.Suspended: option.On})
+	}()
+	if err := r.removeContents(deferNotices); err != nil {
+		return false, err
 	}
+	// The accounts and aliases may have sent mail since the first check, and it still needs the domain's keys.
+	queued, err = r.checkQueues(ctx, force)
+	if err != nil {
+		return false, err
+	}
+	if queued {
+		r.leaveQueued(ctx)
+	}
+	for _, d := range slices.Backward(r.domains) {
+		if !r.exists(d) {
+			continue
+		}
+		if err := r.DomainRemove(ctx, d.Name); err != nil && !errors.Is(err, covey.NotFound) {
+			return queued, err
+		}
+	}
+	return queued, nil
 }
 
-func (r *removal) removeOnce(ctx context.Context) error {
-	err := r.eachAccountPage(r.domains[0], func(page []directory.Account) error {
+func (r *removal) removeContents(ctx context.Context) error {
+	err := r.eachAccountPage(func(page []directory.Account) error {
 		return removeEach(ctx, page, &r.accounts, func(a directory.Account) error { return r.UserRemove(ctx, a.Address.String()) })
 	})
 	if err != nil {
 		return err
 	}
-	for _, d := range slices.Backward(r.domains) {
-		err := r.eachAliasPage(d, func(page []directory.Alias) error {
-			return removeEach(ctx, page, &r.aliases, func(a directory.Alias) error { return r.AliasRemove(ctx, a.String()) })
-		})
-		if err == nil && r.exists(d) {
-			err = r.DomainRemove(ctx, d.Name)
-		}
-		if err != nil && !errors.Is(err, covey.NotFound) {
-			return err
-		}
-	}
-	return nil
+	return r.eachAliasPage(func(page []directory.Alias) error {
+		return removeEach(ctx, page, &r.aliases, func(a directory.Alias) error { return r.AliasRemove(ctx, a.String()) })
+	})
 }
 
 // removeEach removes the items of a page, and counts those that no other request has removed first.
@@ -183,7 +180,8 @@ func (r *removal) exists(d directory.Domain) bool {
 	return r.Directory.Local(d.Name) && r.Directory.DomainCreated(d.Name).Equal(d.Created)
 }
 
-func (r *removal) eachAccountPage(d directory.Domain, fn func([]directory.Account) error) error {
+func (r *removal) eachAccountPage(fn func([]directory.Account) error) error {
+	d := r.domains[0]
 	for p := (directory.Page{Domain: d.Name, Limit: pagesize.Of(pageSize)}); ; {
 		page, err := r.Directory.Accounts(p)
 		if !r.exists(d) {
@@ -199,24 +197,27 @@ func (r *removal) eachAccountPage(d directory.Domain, fn func([]directory.Accoun
 	}
 }
 
-// eachAliasPage leaves out the catch-all that makes d a domain alias. It is removed with d, so that a
-// repeated request still finds d.
-func (r *removal) eachAliasPage(d directory.Domain, fn func([]directory.Alias) error) error {
-	p := directory.Page{Domain: d.Name, Limit: pagesize.Of(pageSize)}
-	if r.Directory.AliasOf(d.Name) != "" {
-		p.After = covey.Address{Domain: d.Name}
+// eachAliasPage leaves out the catch-all that makes a domain a domain alias. It is removed with that
+// domain, so that a repeated request still finds the domain.
+func (r *removal) eachAliasPage(fn func([]directory.Alias) error) error {
+	for _, d := range r.domains {
+		p := directory.Page{Domain: d.Name, Limit: pagesize.Of(pageSize)}
+		if r.Directory.AliasOf(d.Name) != "" {
+			p.After = covey.Address{Domain: d.Name}
+		}
+		for {
+			page, err := r.Directory.Aliases(p)
+			if !r.exists(d) || err == nil && len(page) == 0 {
+				break
+			}
+			if err == nil {
+				err = fn(page)
+			}
+			if err != nil {
+				return err
+			}
+			p.After = page[len(page)-1].Address
+		}
 	}
-	for {
-		page, err := r.Directory.Aliases(p)
-		if !r.exists(d) {
-			return nil
-		}
-		if err != nil || len(page) == 0 {
-			return err
-		}
-		p.After = page[len(page)-1].Address
-		if err := fn(page); err != nil {
-			return err
-		}
-	}
+	return nil
 }

@@ -21,7 +21,7 @@ import (
 type exportCmd struct {
 	dataFlags
 	Address string  `arg:"" help:"Address of the account, or id:N, or a domain to export all its accounts and aliases. A removed account can only be specified by its ID."`
-	Path    string  `arg:"" help:"New or empty directory, or an incomplete export of the same domain. With --folder, it can also be a new file that ends in .mbox."`
+	Path    string  `arg:"" help:"New or empty directory, or an incomplete export of the same domain, which is replaced. With --folder, it can also be a new file that ends in .mbox."`
 	Format  *string `enum:"maildir,mbox" help:"Format: maildir, with Dovecot's UID lists, or mbox (default: mbox if the path ends in .mbox, otherwise maildir)." placeholder:"FORMAT"`
 	Folder  string  `help:"Export only this folder and its subfolders." placeholder:"NAME"`
 	From    string  `help:"Export from the backup in this directory or at s3://BUCKET/PREFIX. No node is needed." placeholder:"DEST"`

@@ -42,7 +42,7 @@ func (c *exportCmd) exportDomain(ctx context.Context, io stdio) error {
 		_, err = fmt.Fprintf(io.out, "to import it into another Covey, run these commands in %s:\n  %s\n", c.Path, strings.Join(r.Commands, "\n  "))
 	}
 	if err == nil && r.Incomplete > 0 {
-		err = fmt.Errorf("the export of %s is incomplete: see omitted.txt, and run the same command again", plural(r.Incomplete, "account"))
+		err = fmt.Errorf("the export of %s is incomplete: see omitted.txt, and run the same command again, or export those accounts by address", plural(r.Incomplete, "account"))
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/migrate/export"
+	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -25,7 +27,7 @@ func exportedFiles(t *testing.T, dir string) map[string]string {
 		if err != nil {
 			return err
 		}
-		if info, err := d.Info(); err != nil || info.Mode().Perm()&0o077 != 0 {
+		if info, err := d.Info(); err != nil || d.Type() != fs.ModeSymlink && info.Mode().Perm()&0o077 != 0 {
 			t.Errorf("%s is not private: %v, %v", path, info, err)
 		}
 		if d.IsDir() {
@@ -39,6 +41,19 @@ func exportedFiles(t *testing.T, dir string) map[string]string {
 		t.Fatal(err)
 	}
 	return files
+}
+
+// writeOldHome creates files by their relative paths in a new directory, and returns that.
+func writeOldHome(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range files {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
 }
 
 func TestExportDomainRoundTrip(t *testing.T) {
@@ -64,6 +79,11 @@ func TestExportDomainRoundTrip(t *testing.T) {
 	run("user", "set", accounts[0], "--name", `=Ann "A", Lee; Jr`, "--quota", "3GiB", "--forward", "ann@elsewhere.example")
 	run("user", "set", accounts[1], "--disable")
 	run("alias", "add", "team@example.org", accounts[0], accounts[2], "gone@example.org", "--list", "--members-only")
+	run("alias", "add", "all@example.org", "@example.org", "--except", accounts[3])
+	run("alias", "add", "news@example.org", accounts[0])
+	run("alias", "senders", "add", "news@example.org", accounts[3], "ann@other.example")
+	run("alias", "add", "press@example.org", accounts[0])
+	run("alias", "senders", "add", "press@example.org", "ann@other.example")
 	run("alias", "add", "orphan@example.org", "gone@example.org")
 	run("alias", "add", "@example.org", accounts[4])
 	run("alias", "add", "sales@example.net", accounts[1])
@@ -73,6 +93,14 @@ func TestExportDomainRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	run("import", "calendars", accounts[0], card)
+	const script = "require \"fileinto\";\nfileinto \"Work\";\n"
+	old := writeOldHome(t, map[string]string{
+		"event.ics": "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:test\r\nBEGIN:VEVENT\r\nUID:2\r\nDTSTAMP:20260101T000000Z\r\n" +
+			"DTSTART:20260102T100000Z\r\nSUMMARY:Dentist\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n",
+		"mail/cur/1:2,FS": "Subject: flagged\n\n", "mail/.Work/cur/2:2,": "Subject: filed\n\n", "mail/.dovecot.sieve": script,
+	})
+	run("import", "calendars", accounts[0], filepath.Join(old, "event.ics"))
+	run("import", "maildir", accounts[0], filepath.Join(old, "mail"))
 	run("domain", "set", "example.org", "--pending=on", "--suspended=on")
 
 	first := filepath.Join(t.TempDir(), "first")
@@ -80,12 +108,12 @@ func TestExportDomainRoundTrip(t *testing.T) {
 	if err := json.Unmarshal([]byte(run("export", "EXAMPLE.org", first, "--json")), &report); err != nil {
 		t.Fatal(err)
 	}
-	if report.Accounts != 5 || report.Messages != 5 || report.Aliases != 4 || report.Incomplete != 0 {
+	if report.Accounts != 5 || report.Messages != 7 || report.Aliases != 7 || report.Incomplete != 0 {
 		t.Errorf("report: %+v", report)
 	}
 	want := exportedFiles(t, first)
-	wantText(t, want["omitted.txt"], "orphan@example.org")
-	wantText(t, want["accounts.csv"], `"ann@example.org","{`)
+	wantText(t, want["omitted.txt"], "orphan@example.org", "news@example.org: its named sender ann@other.example", "press@example.org")
+	wantText(t, want["accounts.csv"], `"ann@example.org","{`, `"'=Ann`)
 	wantText(t, want["calendars.csv"], accounts[0])
 	wantText(t, fails(t, "", "export", "example.org", first, "--data", from), "neither empty")
 	log := decoded[[]admin.AuditEntry](t, "", "audit", "--operation", string(ops.UserExport), "--data", from)
@@ -99,22 +127,50 @@ func TestExportDomainRoundTrip(t *testing.T) {
 		runOn(to, strings.Fields(command)[1:]...)
 	}
 	second := filepath.Join(t.TempDir(), "second")
-	wantText(t, runOn(to, "export", "example.org", second), "5 accounts, 4 aliases and 5 messages")
+	wantText(t, runOn(to, "export", "example.org", second), "5 accounts, 7 aliases and 7 messages")
 	got := exportedFiles(t, second)
 	for _, name := range []string{"accounts.csv", "aliases.csv", "mail.csv", "calendars.csv"} {
 		if diff := cmp.Diff(want[name], got[name]); diff != "" {
 			t.Errorf("%s after the import (-want +got):\n%s", name, diff)
 		}
 	}
+	var imported strings.Builder
+	for name, text := range got {
+		if rest, ok := strings.CutPrefix(name, "mail/ann@example.org/"); ok {
+			imported.WriteString(rest + "\n" + text + "\n")
+		}
+	}
+	wantText(t, imported.String(), script, ".dovecot.sieve", "FN:Carol", "SUMMARY:Dentist", ":2,FS\nSubject: flagged", ".Work/cur/")
 	u := decoded[admin.User](t, "", "user", "show", accounts[0], "--data", to)
 	if u.Info["name"] != `=Ann "A", Lee; Jr` || u.Quota != 3<<30 || u.Forward == nil || !*u.Forward.KeepCopy {
 		t.Errorf("imported account: %+v", u)
 	}
+
+	// An internationalized domain, as mbox files.
+	const idn, user = "bücher.example", "eva@bücher.example"
+	run("domain", "add", idn)
+	ok(t, "correct horse\n", "user", "add", user, "--data", from)
+	run("alias", "add", "news@"+idn, user)
+	run("alias", "senders", "add", "news@"+idn, "eva@xn--bcher-kva.example")
+	deliverByTransfer(t, from, user, "Subject: mbox\r\n\r\nFrom here on\r\n")
+	third := filepath.Join(t.TempDir(), "third")
+	if err := json.Unmarshal([]byte(run("export", "xn--bcher-kva.example", third, "--format", "mbox", "--json")), &report); err != nil {
+		t.Fatal(err)
+	}
+	wantText(t, exportedFiles(t, third)["README.txt"], "Sieve scripts", "import mbox")
+	t.Chdir(third)
+	for _, command := range report.Commands {
+		runOn(to, strings.Fields(command)[1:]...)
+	}
+	wantText(t, runOn(to, "alias", "show", "news@"+idn, "--json"), `"senders"`)
+	if u := decoded[admin.User](t, "", "user", "show", user, "--data", to); u.Messages != 1 {
+		t.Errorf("imported from mbox files: %+v", u)
+	}
 }
 
-func TestExportDomainContinues(t *testing.T) {
+func TestExportDomainStartsOver(t *testing.T) {
 	t.Parallel()
-	dir, out := serve(t), t.TempDir()
+	dir, out := serve(t), filepath.Join(t.TempDir(), "export")
 	ok(t, "", "domain", "add", "example.org", "--data", dir)
 	ok(t, "", "domain", "add", "example.net", "--data", dir)
 	for _, address := range []string{"a@example.org", "b@example.org", "c@example.org"} {
@@ -136,16 +192,21 @@ func TestExportDomainContinues(t *testing.T) {
 	if err != nil || report.Incomplete != 1 || !exists(filepath.Join(out, export.Incomplete)) {
 		t.Fatalf("%+v, %v", report, err)
 	}
-	kept := filepath.Join(mail, "a@example.org", "kept")
-	if os.Remove(mail) != nil || os.Rename(aside, mail) != nil || os.WriteFile(kept, nil, 0o600) != nil {
+	wantText(t, exportedFiles(t, out)["omitted.txt"], "c@example.org: incomplete")
+	stale := filepath.Join(mail, "a@example.org", "stale")
+	if os.Remove(mail) != nil || os.Rename(aside, mail) != nil || os.WriteFile(stale, nil, 0o600) != nil {
 		t.Fatal("cannot put the directory back")
 	}
 	deliverByTransfer(t, dir, "b@example.org", "Subject: second\r\n\r\n")
 	wantText(t, fails(t, "", "export", "example.net", out, "--data", dir), "neither empty")
 	wantText(t, ok(t, "", "export", "example.org", out, "--data", dir), "3 accounts, 0 aliases and 4 messages")
-	if !exists(kept) || exists(filepath.Join(out, export.Incomplete)) {
-		t.Errorf("the unchanged account was kept: %t; want that, and no %s", exists(kept), export.Incomplete)
+	if exists(stale) || exists(filepath.Join(out, export.Incomplete)) {
+		t.Errorf("the first attempt left an account (%t), or %s", exists(stale), export.Incomplete)
 	}
+	for _, flag := range [][]string{{"--folder", "INBOX"}, {"--from", out}} {
+		wantText(t, covey(t, "", append([]string{"export", "example.org", t.TempDir(), "--data", dir}, flag...)...).err, "one account")
+	}
+	wantText(t, fails(t, "", "export", "unknown.example", filepath.Join(out, "new"), "--data", dir), "unknown domain")
 }
 
 func TestExportIsAuditedAndBackupIsNoImport(t *testing.T) {
@@ -179,6 +240,21 @@ func TestExportIsAuditedAndBackupIsNoImport(t *testing.T) {
 	restore := append([]string{"restore", "--account", joe, "--from"}, backup...)
 	wantText(t, fails(t, "", "undelete", joe, "--data", dir), "--yes")
 	wantText(t, fails(t, "", restore...), "--yes")
+
+	// A restored cluster still knows that the removed account is older than the domain.
+	if r := covey(t, "", append([]string{"backup", "run", "--to"}, backup...)...); r.code != 0 {
+		t.Fatal(r.err)
+	}
+	restored := t.TempDir()
+	if r := covey(t, "", "restore", "--from", backup[0], "--key-file", backup[2], "--data", restored); r.code != 0 {
+		t.Fatal(r.err)
+	}
+	serveWith(t, func(cfg *node.Config) { cfg.Node.Data = restored })
+	wantText(t, fails(t, "", "undelete", joe, "--data", restored), "--yes")
+	if r := covey(t, "", "undelete", joe, "--yes", "--data", restored); r.code != 0 || !strings.Contains(r.err, "former customer") {
+		t.Errorf("confirmed undelete in the restored cluster: %+v", r)
+	}
+
 	if r := covey(t, "", append(restore, "--yes")...); r.code != 0 || !strings.Contains(r.err, "former customer") {
 		t.Errorf("confirmed restore: %+v", r)
 	}

@@ -59,7 +59,7 @@ func (s *fileStats) nameColumn(c columns) nameColumns {
 func parseName(r row, c nameColumns) string {
 	text := func(kind columnKind) string {
 		if i, ok := c[kind]; ok && !isAddress(r.at(i).text) && r.at(i).text != "NULL" && r.at(i).text != `\N` {
-			return strings.TrimSpace(r.at(i).text)
+			return listfile.StripFormulaGuards(strings.TrimSpace(r.at(i).text))
 		}
 		return ""
 	}

@@ -12,13 +12,8 @@ import (
 	"github.com/covey-mail/covey/internal/listfile"
 )
 
-var (
-	// formulaGuard matches the apostrophe that userfile.SpreadsheetText inserts.
-	formulaGuard = regexp.MustCompile(`((?:^|;)["\s]*)'([-=+@＝＋－＠])`)
-
-	// hashRow matches a row that listfile skips as a comment, although an address can start with #.
-	hashRow = regexp.MustCompile(`^(#[^\s,;]*@[^\s,;]+)[,;\t]`)
-)
+// hashRow matches a row that listfile skips as a comment, although an address can start with #.
+var hashRow = regexp.MustCompile(`^(#[^\s,;]*@[^\s,;]+)[,;\t]`)
 
 // readCSV reads the console's export, given as it was saved and as decoded text.
 func (p *parser) readCSV(b []byte, text string) (Table, error) {
@@ -47,7 +42,7 @@ func (p *parser) readCSV(b []byte, text string) (Table, error) {
 	for _, row := range list.Rows {
 		e := Entry{Line: row.Line}
 		cell := func(name string) string {
-			return formulaGuard.ReplaceAllString(listfile.Trim(row.Cell(columns[name])), "$1$2")
+			return listfile.StripFormulaGuards(listfile.Trim(row.Cell(columns[name])))
 		}
 		e.Err = cmp.Or(row.Err, p.parseRow(&e, cell))
 		if len(row.Cells) > len(list.Header) {

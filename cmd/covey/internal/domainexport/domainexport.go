@@ -9,7 +9,7 @@
 //	calendars.csv   for covey import calendars --list
 //	mail/ADDRESS/   the export of one account
 //
-// Until every account is complete, the directory export.Incomplete records which ones a repeated export can keep.
+// The file export.Incomplete exists until every account is complete.
 package domainexport
 
 import (
@@ -63,8 +63,12 @@ type Report struct {
 
 type run struct {
 	Config
-	Report Report
-	out    *output
+	Report  Report
+	domains []admin.Domain // the exported one, followed by its domain aliases
+	root    *os.Root
+
+	accounts, aliases, mail, calendars table
+	omitted                            strings.Builder
 }
 
 // Run exports a domain. An account that cannot be read is counted in the report, and does not stop the rest.
@@ -73,12 +77,12 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	r := run{Config: cfg, Report: Report{Domain: domains[0].Name}}
-	r.out, err = open(cfg.Path, r.Report.Domain)
+	r := run{Config: cfg, Report: Report{Domain: domains[0].Name}, domains: domains}
+	r.root, err = open(cfg.Path, r.Report.Domain)
 	if err != nil {
 		return Report{}, err
 	}
-	defer r.out.close()
+	defer r.root.Close()
 	err = eachListed(ctx, cfg.Client, ops.UserList, r.Report.Domain, func(u admin.User) (string, error) { return u.Address, r.addAccount(ctx, u) })
 	for i, d := range domains {
 		if i > 0 && d.Accounts > 0 {
@@ -89,11 +93,10 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		}
 	}
 	if err == nil {
-		r.describe(domains)
-		err = r.out.finish(r.Report)
+		err = r.finish()
 	}
 	if err != nil {
-		return r.Report, fmt.Errorf("%w; the export in %s is incomplete: run the same command again to continue", err, cfg.Path)
+		return r.Report, fmt.Errorf("%w; the export in %s is incomplete: run the same command again to start over", err, cfg.Path)
 	}
 	return r.Report, nil
 }
@@ -138,7 +141,7 @@ func eachListed[T any](ctx context.Context, client *admin.Client, op ops.Op[admi
 
 func (r *run) omit(name, what string) {
 	line := name + ": " + what
-	r.out.omitted.line(line)
+	r.omitted.WriteString(line + "\n")
 	r.Omitted(line)
 }
 
@@ -165,7 +168,8 @@ func (r *run) addSettings(ctx context.Context, u admin.User) error {
 	if err != nil {
 		return err
 	}
-	r.out.accounts.row(u.Address, secret.Hash, strconv.FormatInt(u.Quota, 10), u.Info[directory.InfoName], strconv.FormatBool(u.Disabled))
+	name := userfile.SpreadsheetText(u.Info[directory.InfoName])
+	r.accounts.add(u.Address, secret.Hash, strconv.FormatInt(u.Quota, 10), name, strconv.FormatBool(u.Disabled))
 	omitIf := func(applies bool, what string) {
 		if applies {
 			r.omit(u.Address, what)
@@ -189,61 +193,38 @@ func (r *run) addSettings(ctx context.Context, u admin.User) error {
 	return nil
 }
 
-// A progress records the complete export of an account.
-type progress struct {
-	State    string // of the account before the export; if it differs now, the account has new mail
-	Messages int
-	Notes    []string
-}
-
 func (r *run) addMail(ctx context.Context, u admin.User) error {
-	name := fileName(u)
-	dir := path.Join(mailDir, name)
-	state := fmt.Sprint(u.ID, u.Messages, u.Bytes, r.Format)
-	done := r.out.readProgress(name)
-	var err error
-	if done.State != state || u.Messages < 0 {
-		if err := r.out.discard(name); err != nil {
-			return err
-		}
-		done, err = r.writeMail(ctx, u, filepath.Join(r.Path, dir))
-		if err == nil {
-			done.State = state
-			err = r.out.writeProgress(name, done)
-		}
-	}
-	if r.out.has(dir) && !r.out.has(path.Join(dir, export.Incomplete)) { // it is worth importing even if some messages are corrupt
-		r.out.mail.row(u.Address, dir)
-		if r.out.has(path.Join(dir, objectfile.Directory)) {
-			r.out.calendars.row(u.Address, path.Join(dir, objectfile.Directory))
-		}
-	}
-	r.Report.Messages += done.Messages
-	for _, note := range done.Notes {
-		r.omit(u.Address, note)
-	}
-	if err == nil {
-		r.Exported(u.Address, done.Messages)
-	}
-	return err
-}
-
-func (r *run) writeMail(ctx context.Context, u admin.User, dir string) (progress, error) {
+	dir := path.Join(mailDir, fileName(u))
 	client := transfer.NewClient(r.Client.Transfer)
 	a := transfer.Account{ID: u.ID, Shard: u.Shard}
 	var objects objectfile.Exported
-	report, err := export.Run(ctx, client.Source(a), dir, export.Options{Format: r.Format, AddFiles: func(root *os.Root) (err error) {
+	addObjects := func(root *os.Root) (err error) {
 		objects, err = objectfile.Export(ctx, objectfile.OpenAccount(client, a), root)
 		return err
-	}})
-	done := progress{Messages: report.Exported, Notes: report.Notes}
+	}
+	report, err := export.Run(ctx, client.Source(a), filepath.Join(r.Path, dir), export.Options{Format: r.Format, AddFiles: addObjects})
+	if err != nil {
+		return err
+	}
+	r.Report.Messages += report.Exported
+	r.mail.add(u.Address, dir) // it is worth importing even if some messages are corrupt
+	if len(objects.Files) > 0 {
+		r.calendars.add(u.Address, path.Join(dir, objectfile.Directory))
+	}
+	for _, note := range report.Notes {
+		r.omit(u.Address, note)
+	}
 	for _, f := range report.Failures {
-		done.Notes = append(done.Notes, fmt.Sprintf("folder %q, %s: %s", f.Folder, cmp.Or(f.Message, "the rest"), f.Error))
+		r.omit(u.Address, fmt.Sprintf("folder %q, %s: %s", f.Folder, cmp.Or(f.Message, "the rest"), f.Error))
 	}
-	if err == nil && len(report.Failures)+objects.Failed > 0 {
-		err = fmt.Errorf("%d messages and %d events or contacts could not be read", report.Failed, objects.Failed)
+	for _, p := range objects.Problems {
+		r.omit(u.Address, p.String())
 	}
-	return done, err
+	if len(report.Failures)+objects.Failed > 0 {
+		return fmt.Errorf("%d messages and %d events or contacts could not be read", report.Failed, objects.Failed)
+	}
+	r.Exported(u.Address, report.Exported)
+	return nil
 }
 
 // fileName returns the name of an account's directory. It has no slash, and differs for every address.
@@ -256,10 +237,16 @@ func fileName(u admin.User) string {
 	return name
 }
 
-// addAlias leaves out the addresses that no longer exist, for which an import would reject the whole alias.
+// addAlias leaves out the addresses that the other server will not have, for which it would reject the whole alias.
 func (r *run) addAlias(a admin.Alias) error {
 	a.Targets = without(a.Targets, a.Missing)
-	a.Senders = without(a.Senders, a.MissingSenders)
+	a.Senders = slices.DeleteFunc(without(a.Senders, a.MissingSenders), func(sender string) bool {
+		foreign := !strings.HasSuffix(sender, "@"+r.Report.Domain)
+		if foreign {
+			r.omit(a.Address, "its named sender "+sender+", an account of another domain")
+		}
+		return foreign
+	})
 	if len(a.Targets) == 0 {
 		r.omit(a.Address, "the alias, because none of its targets exists")
 		return nil
@@ -279,35 +266,62 @@ func (r *run) aliasRow(a admin.Alias) {
 	for i := range cells {
 		cells[i] = userfile.SpreadsheetText(cells[i])
 	}
-	r.out.aliases.row(cells...)
+	r.aliases.add(cells...)
 }
 
-// describe fills in what the export omits, and how to import it.
-func (r *run) describe(domains []admin.Domain) {
+// finish writes everything but the mail, and marks the export as complete if every account is.
+func (r *run) finish() error {
 	r.Report.Omitted = []string{
 		"DKIM keys, routes, the plan, and the settings and options of the domain and its accounts",
 		"two-factor authentication, app passwords, single sign-on links and sessions",
 		"roles, API tokens, and the sharing of mailboxes and calendars",
 		"webmail's settings, simple rules and vacation replies, sender lists and spam training",
 		"queued and scheduled mail, deleted mail, removed accounts, traces and the audit log",
-		"accounts in SQL or LDAP that have never been used",
+		"accounts and aliases in SQL or LDAP that have never been used",
+		"mail that arrived, and changes that were made, after an account was exported",
 	}
 	if r.Format == export.Mbox {
 		r.Report.Omitted = append(r.Report.Omitted, "Sieve scripts, UIDs and subscriptions, which only the Maildir format keeps")
 	}
-	for _, d := range domains {
+	for _, d := range r.domains {
 		r.Report.Commands = append(r.Report.Commands, "covey domain add "+d.Name)
 	}
-	addIf := func(f *file, command string) {
-		if f.lines > 1 { // more than the header
-			r.Report.Commands = append(r.Report.Commands, "covey "+command+" "+f.name)
+	var errs []error
+	write := func(name, header string, rows *table, command string) {
+		errs = append(errs, writeFile(r.root, name, header+"\n"+rows.String()))
+		if rows.Len() > 0 {
+			r.Report.Commands = append(r.Report.Commands, "covey "+command+" "+name)
 		}
 	}
-	addIf(r.out.accounts, "user import")
-	addIf(r.out.aliases, "alias import")
-	addIf(r.out.mail, "import "+string(r.Format)+" --list")
-	addIf(r.out.calendars, "import calendars --list")
+	write("accounts.csv", "address,password,quota_bytes,name,disabled", &r.accounts, "user import")
+	write("aliases.csv", "address,targets,list,members_only,named_senders,senders,except", &r.aliases, "alias import")
+	write("mail.csv", "address,path", &r.mail, "import "+string(r.Format)+" --list")
+	write("calendars.csv", "address,path", &r.calendars, "import calendars --list")
+	text := fmt.Sprintf(readme, r.Report.Domain, export.Incomplete, strings.Join(r.Report.Commands, "\n    "), strings.Join(r.Report.Omitted, "\n  * "))
+	err := cmp.Or(
+		cmp.Or(errs...),
+		writeFile(r.root, "omitted.txt", "In addition to what README.txt lists, this export omits:\n"+r.omitted.String()),
+		writeFile(r.root, "README.txt", text),
+		syncDir(r.root, mailDir),
+		syncDir(r.root, "."),
+	)
+	if err != nil || r.Report.Incomplete > 0 {
+		return err
+	}
+	return cmp.Or(r.root.Remove(export.Incomplete), syncDir(r.root, "."))
 }
+
+const readme = `Export of %s. It is complete unless this directory contains %s.
+Keep accounts.csv private, because it has password hashes.
+
+To import it into Covey, run these commands in this directory:
+
+    %s
+
+The export omits what omitted.txt lists, and:
+
+  * %s
+`
 
 func without(list, unwanted []string) []string {
 	return slices.DeleteFunc(list, func(s string) bool { return slices.Contains(unwanted, s) })

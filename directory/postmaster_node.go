@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/covey-mail/covey"
@@ -63,27 +64,24 @@ func (p NodePostmaster) Set(ctx context.Context, address string) error {
 	return dir.SetText(ctx, nodePostmasterText, r.text())
 }
 
-// Named reports whether this setting or Settings.Postmaster says who gets the mail for <postmaster>.
-func (p NodePostmaster) Named() bool {
+// Needed reports whether the cluster has customers, but neither this setting nor Settings.Postmaster says
+// who gets the mail for <postmaster>. It reads all domains.
+func (p NodePostmaster) Needed() bool {
 	to, _ := covey.ParseAddress(p.Get())
-	return Hosting(p).Delivers(to.Domain) || !p.Directory.Settings().Postmaster.IsZero()
+	if Hosting(p).Delivers(to.Domain) || !p.Directory.Settings().Postmaster.IsZero() {
+		return false
+	}
+	s := p.Directory.state
+	return slices.ContainsFunc(s.domainNames(), func(name string) bool {
+		d, _ := s.domain(name)
+		return d.isCustomer()
+	})
 }
 
 // FallbackDomain returns the domain whose postmaster gets the mail if the settings reach nobody, or "" if all
 // domains are pending.
 func (p NodePostmaster) FallbackDomain() string {
 	return postmasterStore{p.Directory.state}.postmasterDomain()
-}
-
-// HasCustomers reports whether any domain has a plan, or is pending or suspended. It reads all domains.
-func (h Hosting) HasCustomers() bool {
-	s := h.Directory.state
-	for _, name := range s.domainNames() {
-		if d, _ := s.domain(name); d.isCustomer() {
-			return true
-		}
-	}
-	return false
 }
 
 func (d domain) isCustomer() bool { return d.pending() || d.suspended() || d.plan().IsSet() }
@@ -106,20 +104,16 @@ func (st postmasterStore) postmasterDomain() string {
 		case !ok || d.pending():
 		case d.accounts == 0:
 			empty = cmp.Or(empty, name)
-		case d.isCustomer() || st.isAliasOfCustomer(name):
+		case d.isCustomer():
 			customer = cmp.Or(customer, name)
 		default:
-			return name
+			if primary, _ := s.domain(pendingRule{s}.primary(name)); !primary.isCustomer() {
+				return name
+			}
+			customer = cmp.Or(customer, name)
 		}
 	}
 	return cmp.Or(customer, empty)
-}
-
-func (st postmasterStore) isAliasOfCustomer(name string) bool {
-	s := st.s
-	_, catchAll, _ := s.lookupAlias(covey.Address{Domain: name}) // the caller's next lookup reports an error
-	primary, _ := s.domain(aliasedDomain(catchAll.targets))
-	return primary.isCustomer()
 }
 
 // nodePostmaster expands the NodePostmaster, and reports whether that reaches anyone.
@@ -135,13 +129,12 @@ func (r *resolver) nodePostmaster() (found bool, err error) {
 
 // bindNow returns a reference to what an address stands for. It must not be called by a command.
 func (st postmasterStore) bindNow(to covey.Address) (reference, error) {
-	s := st.s
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.checkOpen(); err != nil {
+	st.s.mu.Lock()
+	defer st.s.mu.Unlock()
+	if err := st.s.checkOpen(); err != nil {
 		return reference{}, err
 	}
-	b, err := s.bind(to, inForwarding)
+	b, err := st.s.bind(to, inForwarding)
 	return reference{to, b}, err
 }
 
@@ -151,10 +144,9 @@ func (r reference) text() string {
 
 // nodePostmaster returns the zero reference if the setting is missing or malformed.
 func (st postmasterStore) nodePostmaster() (r reference) {
-	s := st.s
-	s.viewMu.Lock()
-	text := s.texts[nodePostmasterText]
-	s.viewMu.Unlock()
+	st.s.viewMu.Lock()
+	text := st.s.texts[nodePostmasterText]
+	st.s.viewMu.Unlock()
 	fields := strings.SplitN(text, " ", 4)
 	if len(fields) < 4 {
 		return reference{}
@@ -168,8 +160,7 @@ func (st postmasterStore) nodePostmaster() (r reference) {
 	return r
 }
 
-func (st postmasterStore) rewriteNodePostmaster(f rewrite) error {
-	s := st.s
+func (st postmasterStore) rewrite(f rewrite) error {
 	old := st.nodePostmaster()
 	if old.to.IsZero() {
 		return nil
@@ -178,16 +169,15 @@ func (st postmasterStore) rewriteNodePostmaster(f rewrite) error {
 	if err != nil || r == old {
 		return err
 	}
-	_, err = SetText{Name: nodePostmasterText, Value: r.text()}.apply(s)
+	_, err = SetText{Name: nodePostmasterText, Value: r.text()}.apply(st.s)
 	return err
 }
 
-// releaseNodePostmaster clears the setting if it is in a domain that is being removed.
-func (st postmasterStore) releaseNodePostmaster(domain string) error {
-	s := st.s
+// release clears the setting if it is in a domain that is being removed.
+func (st postmasterStore) release(domain string) error {
 	if st.nodePostmaster().to.Domain != domain {
 		return nil
 	}
-	_, err := SetText{Name: nodePostmasterText}.apply(s)
+	_, err := SetText{Name: nodePostmasterText}.apply(st.s)
 	return err
 }

@@ -67,7 +67,7 @@ func TestNodePostmasterMustReceiveMail(t *testing.T) {
 	l.barePostmasterIs(newcomer)
 	l.impose("b.example", option.Pending, option.On)
 	l.barePostmasterIs(alice)
-	if p.Named() {
+	if !p.Needed() {
 		t.Error("a postmaster in a pending domain counts as named")
 	}
 	l.succeeds(l.EditAlias(t.Context(), EditAlias{Address: at("closed"), Targets: addresses("bob"), Set: MembersOnly}))
@@ -92,12 +92,12 @@ func TestBarePostmasterAvoidsCustomers(t *testing.T) {
 		l := withPeople(t, Level)
 		l.must(addAccount("zoe@b.example"))
 		l.barePostmasterIs(alice)
-		if (Hosting{l.Service}).HasCustomers() {
+		if (NodePostmaster{l.Service}).Needed() {
 			t.Error("there are customers by default")
 		}
 		l.impose("a.example", name, text)
 		l.barePostmasterIs(newcomer)
-		if !(Hosting{l.Service}).HasCustomers() {
+		if !(NodePostmaster{l.Service}).Needed() {
 			t.Errorf("%s does not make a customer", name)
 		}
 		l.impose("b.example", name, text)

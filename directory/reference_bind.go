@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/internal/wire"
 )
 
@@ -53,7 +54,7 @@ type listEdit struct {
 	holder  holderKind
 	old     []reference                   // with their current addresses
 	targets []Target                      // the states of the old references
-	kept    map[covey.Address][]reference // those that are Missing and whose addresses are still free, and see heldIn
+	kept    map[covey.Address][]reference // those that keep their binding: Missing with a free address, or in a domain that has joined
 	domain  string                        // of the alias or account that has the list; empty without heldIn
 }
 
@@ -72,7 +73,7 @@ func (s *State) editList(old []reference, holder holderKind) (listEdit, error) {
 	return e, nil
 }
 
-// has reports whether the list has a missing target with this address, or one that hasJoined. Such a target can be saved
+// has reports whether the list has a kept target with this address. Such a target can be saved
 // again, so that a list stays editable after one of its members has been removed.
 func (e listEdit) has(to covey.Address) bool { return e.kept[to.Key()] != nil }
 
@@ -206,10 +207,13 @@ func (s *State) bindOld(r reference, holder holderKind) (_ reference, err error)
 
 // releaseAddress must be called before an account gives up its address. References that reach the
 // account only through that address are bound to it. Those that stood for an earlier alias there end,
-// or they would pass to the next alias with the address.
+// or they would pass to the next alias with the address. Plain addresses in a customer's domain stay as
+// they are: its admin must not be able to redirect or lock the aliases and forwards of other customers.
 func (s *State) releaseAddress(a Account) error {
+	d, _ := s.domain(a.Address.Domain)
+	customer := d.isCustomer() || d.options[option.Activated].Text != ""
 	return s.rewriteNaming(a.Address, func(r reference) (reference, error) {
-		if r.Kind == toAccount || r.Kind == toNothing || (pendingRule{s}).isExternal(r) {
+		if r.Kind == toAccount || r.Kind == toNothing || customer && r.Kind == toAddress || (pendingRule{s}).isExternal(r) {
 			return r, nil
 		}
 		switch e, err := s.commandView().designate(r.to); {
@@ -248,7 +252,7 @@ func (s *State) releaseDomain(name string) error {
 	if !s.bindsReferences() {
 		return nil
 	}
-	if err := (postmasterStore{s}).releaseNodePostmaster(name); err != nil {
+	if err := (postmasterStore{s}).release(name); err != nil {
 		return err
 	}
 	end := func(r reference) (reference, error) {

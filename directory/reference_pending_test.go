@@ -122,3 +122,50 @@ func TestBrokenTargetsOfARemovedDomain(t *testing.T) {
 		}
 	}
 }
+
+func TestJoinedCustomerCannotChangeOthersTargets(t *testing.T) {
+	const zoe, max = "zoe@c.example", "max@c.example"
+	for name, c := range map[string]struct {
+		level   uint32
+		options [][2]string
+		plain   bool
+	}{
+		"with a plan":       {Level, [][2]string{{option.MaxAccounts, "10"}}, true},
+		"activated":         {Level, [][2]string{{option.Pending, option.On}, {option.Pending, ""}}, true},
+		"no customer":       {Level, nil, false},
+		"during an upgrade": {Level - 1, nil, false},
+	} {
+		l := withPeople(t, c.level)
+		l.edit(CreateAlias, "board", zoe, max)
+		l.forward("alice", zoe)
+		l.must(AddDomain{"c.example", testTime}, addAccount(zoe), addAccount(max))
+		for _, o := range c.options {
+			l.impose("c.example", o[0], o[1])
+		}
+		_, err := l.RenameAccount(t.Context(), at(zoe), at("zoey@c.example"))
+		l.succeeds(err)
+		l.must(RetainAccount{at(max), testTime})
+		for _, pair := range [][2]string{{"board", zoe}, {"board", max}, {"alice", zoe}} {
+			if got := l.hasPlainTarget(pair[0], pair[1]); got != c.plain {
+				t.Errorf("%s: %s is a plain target of %s: got %v", name, pair[1], pair[0], got)
+			}
+		}
+		l.reaches("board", newcomer)
+	}
+}
+
+// Earlier versions bind a target at the next edit, and replicas must agree with them.
+func TestJoinedTargetIsBoundDuringAnUpgrade(t *testing.T) {
+	const zoe = "zoe@c.example"
+	l := withPeople(t, Level-1)
+	l.edit(CreateAlias, "board", "bob", zoe)
+	l.forward("alice", zoe)
+	l.must(AddDomain{"c.example", testTime})
+	l.rejects(EditAlias{Address: at("board"), Edit: ReplaceTargets, Targets: addresses("bob", "new@c.example")}, covey.NotFound)
+	l.must(addAccount(zoe))
+	l.edit(ReplaceTargets, "board", "carol", zoe)
+	l.forward("alice", zoe, "bob")
+	if l.hasPlainTarget("board", zoe) || l.hasPlainTarget("alice", zoe) {
+		t.Error("a target has stayed plain")
+	}
+}

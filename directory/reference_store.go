@@ -287,7 +287,7 @@ func (s *State) putPostmaster(r reference) error {
 
 // rewritePostmaster rewrites Settings.Postmaster and the NodePostmaster.
 func (s *State) rewritePostmaster(f rewrite) error {
-	if err := (postmasterStore{s}).rewriteNodePostmaster(f); err != nil {
+	if err := (postmasterStore{s}).rewrite(f); err != nil {
 		return err
 	}
 	old := s.postmasterReference()

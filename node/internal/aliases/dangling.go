@@ -39,8 +39,7 @@ func (s *Service) Dangling(ctx context.Context, _ admin.Empty) (admin.Dangling, 
 	if err == nil {
 		list.Patterns, list.MorePatterns, err = s.patterns(ctx)
 	}
-	dir := s.cfg.Directory
-	list.NoPostmaster = !directory.NodePostmaster{Directory: dir}.Named() && directory.Hosting{Directory: dir}.HasCustomers()
+	list.NoPostmaster = directory.NodePostmaster{Directory: s.cfg.Directory}.Needed()
 	return list, err
 }
 

@@ -70,6 +70,11 @@ func TestKeysAndRecords(t *testing.T) {
 		t.Errorf("check of all that was printed:\n%s", got)
 	}
 
+	ok(t, "", "domain", "set", "example.org", "--pending=on")
+	wantText(t, ok(t, "", "domain", "dns", "example.org", "--check"), "ready to be activated")
+	wantText(t, ok(t, "", "domain", "dns", "example.org", "--check", "--json"), `"activation"`)
+	ok(t, "", "domain", "set", "example.org", "--pending=off")
+
 	dns.Fail("_dmarc.example.org", "TXT", dnsstub.ServFail)
 	r = covey(t, "", "domain", "dns", "example.org", "--check")
 	if r.code != 1 || !strings.Contains(r.out, "?      DMARC    _dmarc.example.org: DNS lookup failed") || !strings.Contains(r.err, "0 DNS records to fix for example.org, and 1 not checked") {

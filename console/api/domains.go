@@ -249,7 +249,16 @@ type listRecordsInput struct {
 	Paging
 }
 
-func (s *Server) listRecords(ctx context.Context, in *listRecordsInput) (*response[page[dnsRecord]], error) {
+// A pageDnsRecord is a page with one more field. Its spelling keeps the name of its schema.
+type pageDnsRecord struct {
+	Items      []dnsRecord       `json:"items" nullable:"false"`
+	NextCursor string            `json:"next_cursor,omitempty" doc:"Requests the next page. Only the last page has none; others can be short or empty."`
+	Incomplete bool              `json:"incomplete,omitempty" doc:"Items may be missing, for example because a node did not respond."`
+	Notes      []string          `json:"notes,omitempty" doc:"Advice for the administrator."`
+	Activation *admin.Activation `json:"activation,omitempty" doc:"With check, for a pending domain. An operator can activate it once ready is true."`
+}
+
+func (s *Server) listRecords(ctx context.Context, in *listRecordsInput) (*response[pageDnsRecord], error) {
 	a, err := call(ctx, s, ops.DomainDNS, admin.DNSRequest{Domain: in.Domain, Check: in.Check})
 	if err != nil {
 		return nil, err
@@ -258,14 +267,11 @@ func (s *Server) listRecords(ctx context.Context, in *listRecordsInput) (*respon
 	for i := range a.Records {
 		list[i].Required = true
 	}
-	if a.Activation != nil {
-		a.Notes = append([]string{a.Activation.Message}, a.Notes...)
-	}
 	result, err := pageOf(list, in.Paging, func(r dnsRecord) string { return r.Name + " " + r.Type + " " + r.Purpose })
-	if err == nil {
-		result.Body.Notes = a.Notes
+	if err != nil {
+		return nil, err
 	}
-	return result, err
+	return respond(pageDnsRecord{Items: result.Body.Items, NextCursor: result.Body.NextCursor, Notes: a.Notes, Activation: a.Activation}, nil)
 }
 
 type dkimKey struct {

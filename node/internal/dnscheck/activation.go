@@ -24,8 +24,6 @@ func activation(ctx context.Context, dns *mx.Resolver, p publish.Plan, records [
 	case a.MX:
 		a.Message = "domain " + p.Domain + " is pending, but its MX record points here, so other domains' mail for it waits: " +
 			"publish its DKIM record to prove who owns it"
-	case hasKey:
-		a.Message = "domain " + p.Domain + " is pending: an operator can activate it once its MX record points here"
 	default:
 		a.Message = "domain " + p.Domain + " is pending: an operator can activate it once its DKIM record is published and its MX record points here"
 	}

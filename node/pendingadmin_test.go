@@ -116,23 +116,63 @@ func TestJoinedTargetsStayEditable(t *testing.T) {
 func TestRemovingADomainListsWhatItBreaks(t *testing.T) {
 	t.Parallel()
 	s := newSignup(t)
+	client := admin.NewClient(s.n.cfg.Node.Data)
+	defer client.Close()
+	expectNotices := func(remove func(context.Context) error, wanted ...string) {
+		t.Helper()
+		var notices []string
+		if err := remove(notice.With(t.Context(), func(text string) { notices = append(notices, text) })); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range wanted {
+			if !strings.Contains(strings.Join(notices, "\n"), want) {
+				t.Errorf("%q is not in %q", want, notices)
+			}
+		}
+	}
 	s.addForwarder("away@example.org", signupCEO)
 	for i := range 10 {
 		s.addAlias(fmt.Sprintf("list%d@example.org", i), aliceAddr, signupCEO)
 	}
 	call(t, s.n, ops.UserRemove, admin.Name{Name: signupCEO})
-	var notices []string
-	client := admin.NewClient(s.n.cfg.Node.Data)
-	defer client.Close()
-	ctx := notice.With(t.Context(), func(text string) { notices = append(notices, text) })
-	if _, err := ops.DomainRemove.Call(ctx, client, admin.Name{Name: "FIRM.test"}); err != nil {
-		t.Fatal(err)
+	expectNotices(func(ctx context.Context) error {
+		_, err := ops.DomainRemove.Call(ctx, client, admin.Name{Name: "FIRM.test"})
+		return err
+	}, "away@example.org no longer forwards to "+signupCEO, "alias list0@example.org no longer delivers", "in all, 11")
+
+	call(t, s.n, ops.DomainAdd, admin.Name{Name: "late.test"})
+	s.addUser("zoe@late.test")
+	s.addAlias("desk@late.test", "zoe@late.test")
+	s.addAlias("partners@example.org", "desk@late.test")
+	s.addForwarder("gone@example.org", "zoe@late.test")
+	for i := range 11 { // removing a room adds a notice, and a response has only ten
+		room := fmt.Sprintf("room%d@late.test", i)
+		s.addUser(room)
+		call(t, s.n, ops.UserSet, admin.UserRequest{Address: room, Room: new(true)})
 	}
-	for _, want := range []string{"away@example.org no longer forwards to " + signupCEO, "alias list0@example.org no longer delivers", "in all, 11"} {
-		if !strings.Contains(strings.Join(notices, "\n"), want) {
-			t.Errorf("%q is not in %q", want, notices)
-		}
+	expectNotices(func(ctx context.Context) error {
+		_, err := ops.DomainRemoveAll.Call(ctx, client, ops.DomainRemoval{Domain: "late.test"})
+		return err
+	}, "gone@example.org no longer forwards to zoe@late.test", "alias partners@example.org no longer delivers to desk@late.test")
+}
+
+func TestReadinessInConsoleAndAPI(t *testing.T) {
+	t.Parallel()
+	const path, message = "/api/v1/domains/firm.test/dns", "an operator can activate it once"
+	n, u := withConsole(t)
+	call(t, n, ops.DomainAdd, admin.Name{Name: "firm.test"})
+	setPending := func(value string) {
+		call(t, n, ops.DomainSet, admin.DomainRequest{Domain: "firm.test", Options: map[string]string{option.Pending: value}})
 	}
+	setPending(option.On)
+	u.logIn("alice").get("/domains/show?name=firm.test").expect(200, message)
+
+	u.header.Set("Authorization", "Bearer "+call(t, n, ops.TokenCreate, admin.TokenRequest{Name: "billing", Role: admin.Operator}).Secret)
+	u.get(path+"?check=true&limit=1").expect(200, `"activation":{"mx":false,"ready":false,`, message, `"next_cursor"`)
+	u.get(path).expect(200, "!activation")
+	u.get("/api/v1/openapi.json").expect(200, "schemas/PageDnsRecord")
+	setPending("off")
+	u.get(path+"?check=true").expect(200, "!activation")
 }
 
 func TestDNSCheckSaysWhenADomainIsReady(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/domainremoval"
 	"github.com/covey-mail/covey/node/internal/pickup"
@@ -19,7 +20,7 @@ func domainRemovalOperations(s *Server) []row {
 		LocalQueue:    s.queues.LocalQueue,
 		InSource:      func(ctx context.Context, a covey.Address) bool { return s.logins.LookupExternal(ctx, a).There },
 		SendsHostMail: func(a directory.Account) bool { return pickup.SendsAs(s.cfg.Directory, a) },
-		UserRemove:    runByName(s, ops.UserRemove),
+		UserRemove:    withoutNotices(runByName(s, ops.UserRemove)),
 		AliasRemove:   runByName(s, ops.AliasRemove),
 		DomainRemove:  runByName(s, ops.DomainRemove),
 	}
@@ -31,4 +32,9 @@ func runByName[Resp any](s *Server, op ops.Op[admin.Name, Resp]) func(context.Co
 		_, err := Run(ctx, s, op, admin.Name{Name: name})
 		return err
 	}
+}
+
+// withoutNotices drops the notices about single accounts, which would crowd out those about other domains.
+func withoutNotices(run func(context.Context, string) error) func(context.Context, string) error {
+	return func(ctx context.Context, name string) error { return run(notice.With(ctx, func(string) {}), name) }
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/calendars"
 	"github.com/covey-mail/covey/internal/calendar/eventedit"
 	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/calendar/meeting"
 )
 
 type guestRow struct {
@@ -46,15 +47,10 @@ func isRoom(v *request, guest string) bool {
 	return err == nil && directory.Rooms{Directory: v.s.cfg.Directory}.Has(a.ID)
 }
 
-// isLocalGuest reports whether a user's meeting messages for an address are delivered in this cluster.
-func isLocalGuest(dir *directory.Service, user directory.Account, address covey.Address) bool {
-	return dir.Local(address.Domain) && !directory.Hosting{Directory: dir}.PendingFor(user, address)
-}
-
 // isList reports whether a guest is a local list, whose members answer under their own addresses.
 func isList(dir *directory.Service, user directory.Account, guest string) bool {
 	address, err := covey.ParseSender(guest)
-	if err != nil || !isLocalGuest(dir, user, address) {
+	if err != nil || !meeting.IsLocal(dir, user, address) {
 		return false
 	}
 	alias, err := dir.Alias(address)

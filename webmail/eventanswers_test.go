@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/meeting"
+	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/mailbox"
 )
 
@@ -90,12 +91,20 @@ func TestNoAnswerIsExpectedFromAList(t *testing.T) {
 	s := newEditSite(t, "")
 	directorytest.Add(t, s.cfg.Directory, "bob@example.org", secretHash)
 	directorytest.Alias(t, s.cfg.Directory, "all@example.org", "alice@example.org", "bob@example.org")
+	directorytest.Add(t, s.cfg.Directory, "zoe@firm.test", secretHash)
+	directorytest.Add(t, s.cfg.Directory, "max@firm.test", secretHash)
+	directorytest.Alias(t, s.cfg.Directory, "all@firm.test", "zoe@firm.test", "max@firm.test")
+	err := directory.Options{Directory: s.cfg.Directory}.ChangeDomain(t.Context(), "firm.test", map[string]string{option.Pending: option.On})
+	if err != nil {
+		t.Fatal(err)
+	}
 	directorytest.Alias(t, s.cfg.Directory, "robert@example.org", "bob@example.org")
 	for guest, want := range map[string]string{
 		"all@example.org":    "-No response yet",
 		"robert@example.org": "No response yet",
 		"bob@example.org":    "No response yet",
 		"all@example.net":    "No response yet",
+		"all@firm.test":      "No response yet", // a pending domain's real server may have no such list
 	} {
 		s.phoneSaves("ORGANIZER:mailto:alice@example.org\nATTENDEE:mailto:" + guest + "\n")
 		s.shows("/calendar/event"+s.query, guest, want)

@@ -129,7 +129,7 @@ func (v rsvpHandler) applyUpdates(o *openMessage, f *filing, uid string) (comple
 	if err != nil {
 		return false, err
 	}
-	if len(updates) > 0 && isLocalGuest(v.s.cfg.Directory, v.account, f.ReplyTo) {
+	if len(updates) > 0 && meeting.IsLocal(v.s.cfg.Directory, v.account, f.ReplyTo) {
 		if err := v.followLocalOrganizer(f, uid); err != nil {
 			v.s.log.Debug("cannot read the organizer's version of a meeting", "err", err) // the updates stay pending
 		}

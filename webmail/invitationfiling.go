@@ -117,7 +117,7 @@ func (v rsvpHandler) inviteeOf(p *calendarPart, f *filing) (*invitee, error) {
 	e := &p.Events[0]
 	named := slices.IndexFunc(e.Guests, func(g calendar.Person) bool { return strings.EqualFold(g.Address, f.Address.String()) })
 	// An organizer elsewhere knows only the shared address, but a local one tells its members apart.
-	asMember := named < 0 && isLocalGuest(v.s.cfg.Directory, v.account, f.ReplyTo)
+	asMember := named < 0 && meeting.IsLocal(v.s.cfg.Directory, v.account, f.ReplyTo)
 	mayAnswer := f.Invited
 	if !mayAnswer && in == nil { // someone who is not listed can answer too (RFC 5546 section 3.2.3)
 		organizes, err := v.s.cfg.Directory.Owns(v.r.Context(), v.account.ID, f.ReplyTo)

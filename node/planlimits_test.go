@@ -128,6 +128,23 @@ func TestMeetingLargerThanThePlanWaits(t *testing.T) {
 	}
 }
 
+func TestHostMailWaitsForThePlan(t *testing.T) {
+	t.Parallel()
+	n, cfg := withHostMail(t)
+	f := plannedDomain{tenants: &tenants{t: t, n: n}}
+	const second = "nora@free.example"
+	call(t, n, ops.DomainAdd, admin.Name{Name: "free.example"})
+	for _, address := range []string{neighbor, second} {
+		call(t, n, ops.UserAdd, admin.UserRequest{Address: address, Hash: new(cheapPassword)})
+	}
+	f.setPlan(option.HourlyRecipients, "1")
+	dropMessage(t, cfg.Node.Drop, neighbor, second, bobAddr)
+	waitForFiles(t, cfg.Node.Drop, "*.deferred", 1)
+	if got := fmt.Sprint(f.inboxSize(neighbor), f.inboxSize(second), f.inboxSize(bobAddr), f.inboxSize(aliceAddr)); got != "1 0 1 0" {
+		t.Errorf("the two other customers, the colleague and the postmaster have %s messages, want 1 0 1 0", got)
+	}
+}
+
 func TestBlockListsApplyBetweenCustomers(t *testing.T) {
 	f := newPlannedDomain(t)
 	call(t, f.n, ops.UserAdd, admin.UserRequest{Address: neighbor, Hash: new(cheapPassword)})

@@ -18,8 +18,8 @@ import (
 // A SuspensionLookup is directory.Hosting.Suspension.
 type SuspensionLookup func(domain string, accounts ...covey.AccountID) directory.Suspension
 
-// Of returns the suspension that applies to a recipient of a message: that of the domains that wrote or
-// forwarded it. Mail for this cluster is still delivered, unless it has a send time. lookup may be nil.
+// Of returns the suspension that applies to a recipient of a message: that of the sender, or for a forward, that of
+// the forwarder, whose only copy it can be. Local mail is still delivered, unless it has a send time. lookup may be nil.
 func (lookup SuspensionLookup) Of(m *storage.OutgoingMessage, r *storage.OutgoingRecipient, isLocal func(domain string) bool) directory.Suspension {
 	if lookup == nil || r.IsJournal() {
 		return directory.Suspension{}
@@ -27,7 +27,7 @@ func (lookup SuspensionLookup) Of(m *storage.OutgoingMessage, r *storage.Outgoin
 	external := !staysLocal(*r) && !isLocal(r.Domain)
 	switch {
 	case r.Forwarded() && external:
-		return lookup(domainPart(r.Forward.Via), append(Holders(m, r, isLocal), r.Forward.Account)...)
+		return lookup(domainPart(r.Forward.Via), r.Forward.Account, r.Forward.Cause.Forwarder)
 	case !r.Forwarded() && m.Account != 0 && (external || !m.NotBefore.IsZero()):
 		return lookup(domainPart(m.Sender), m.Account, r.Forward.Cause.Writer)
 	}

@@ -32,6 +32,12 @@ func TestWhatASuspensionCovers(t *testing.T) {
 		{name: "a bounce"},
 		{name: "an alias", sender: "c@far.example", forward: storage.Forward{Via: "list@unpaid.example"}, want: true},
 		{name: "a renamed forwarder", sender: "c@far.example", forward: storage.Forward{Via: "a@paid.example", Account: suspended}, want: true},
+		{name: "another customer's forward", sender: "a@unpaid.example", forward: storage.Forward{
+			Via: "b@paid.example", Account: other, Cause: storage.Cause{Writer: suspended},
+		}},
+		{name: "a forward to another customer's list", sender: "c@far.example", want: true, forward: storage.Forward{
+			Via: "list@paid.example", Cause: storage.Cause{Forwarder: suspended},
+		}},
 		{name: "a local redirect", sender: "c@far.example", local: true, forward: storage.Forward{Via: "a@unpaid.example", Account: suspended}},
 		{name: "a forged sender", sender: "a@unpaid.example", forward: storage.Forward{Via: "list@paid.example"}},
 		{name: "a journal entry", sender: "a@unpaid.example", account: suspended, forward: storage.Forward{Journal: new(storage.Journal)}},

@@ -190,8 +190,8 @@ const (
 // is fixedtext.AccountHeld or fixedtext.AccountReleased. Such a Hold skips the recipients that are being
 // tried, because the result of the attempt would replace the mark.
 //
-// With feature.Suspension, a Hold for fixedtext.DomainSuspended marks recipients in the same way, and a Release
-// for fixedtext.DomainResumed releases only those. Any other Hold replaces that mark, and so outlasts the suspension.
+// With feature.Suspension, a Hold for fixedtext.DomainSuspended marks recipients in the same way. A Release for
+// fixedtext.DomainResumed releases only those, and no other Release does. Any other Hold replaces that mark.
 //
 // From cluster level 38 on, Hold also stores fixedtext.HeldByOperator and fixedtext.HeldByDomainAdmin, even
 // for a recipient that is already held, but the second never replaces the first. Release removes them.

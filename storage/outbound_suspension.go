@@ -17,8 +17,10 @@ func (c *ChangeOutgoing) changeSuspension(rcpt *OutgoingRecipient) bool {
 		rcpt.Held, rcpt.Reply = true, c.Reason
 	case !rcpt.Suspended() || !rcpt.State.pending():
 		return false
+	case c.Reason == fixedtext.DomainResumed:
+		rcpt.Held, rcpt.Reply = false, c.Reason
 	case c.Change == Release:
-		rcpt.Held, rcpt.Reply = false, fixedtext.DomainResumed
+		return false
 	case c.Reason == fixedtext.AccountHeld:
 		rcpt.Reply = c.Reason
 	default:

@@ -536,6 +536,7 @@ func testChangeOutgoing(t *testing.T, open Opener) {
 		return d.must(storage.ChangeOutgoing{Selection: selection(number, recipients...), Change: op, Time: d.now, Reason: reason}).Outgoing
 	}
 	d.equal("a suspension skips open attempts and other holds", mark(storage.Hold, fixedtext.DomainSuspended, 0, 2, 3), []storage.Selection{selection(number, 2)})
+	d.equal("an ordinary release leaves it", change(storage.Release, 2), none)
 	d.equal("its end releases only its own", mark(storage.Release, fixedtext.DomainResumed), []storage.Selection{selection(number, 2)})
 	mark(storage.Hold, fixedtext.DomainSuspended, 2)
 	d.equal("held during a suspension", change(storage.Hold, 2), []storage.Selection{selection(number, 2)})

@@ -2,7 +2,6 @@ package directory
 
 import (
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -31,29 +30,20 @@ func (h Hosting) Suspension(domain string, accounts ...covey.AccountID) (s Suspe
 		if id == 0 {
 			continue
 		}
-		if c, err := h.Directory.state.cachedCredentials(id); err == nil && c.Address.Domain != domain {
-			h.addSuspension(&s, c.Address.Domain)
+		if a, _ := h.Directory.state.byID(id); a != nil && a.Address.Domain != domain {
+			h.addSuspension(&s, a.Address.Domain)
 		}
 	}
 	return s
 }
 
-func (h Hosting) addSuspension(s *Suspension, name string) {
-	d, _ := h.lookup(name)
-	s.add(d)
-	if d.aliases == 0 { // a domain alias has a catch-all
-		return
-	}
-	if main := h.Directory.AliasOf(h.Directory.state.canonicalDomain(strings.ToLower(name))); main != "" {
-		d, _ = h.lookup(main)
-		s.add(d)
-	}
-}
-
-func (s *Suspension) add(d domain) {
-	s.Active = s.Active || d.suspended()
-	if lifted := d.options[option.SuspensionLifted].Changed; lifted.After(s.Lifted) {
-		s.Lifted = lifted
+func (h Hosting) addSuspension(s *Suspension, domain string) {
+	for _, name := range h.aliasChain(domain) {
+		d, _ := h.lookup(name)
+		s.Active = s.Active || d.suspended()
+		if lifted := d.options[option.SuspensionLifted].Changed; lifted.After(s.Lifted) {
+			s.Lifted = lifted
+		}
 	}
 }
 

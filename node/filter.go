@@ -26,10 +26,7 @@ func (n *Node) newFilterer() *filter.Sorter {
 		Meetings:       func() bool { return n.cfg.DAV.CalDAV == "" && feature.Collections.On(e.directory.Level()) },
 		MeetingUpdates: func() bool { return feature.Scheduling.On(e.directory.Level()) },
 		Filing:         func() bool { return e.directory.JunkSettings().Filing },
-		Left: func(id covey.AccountID) bool {
-			suspended := directory.Hosting{Directory: e.directory}.Suspension("", id).Active
-			return !suspended && e.directory.LeavingReplyApplies(id)
-		},
+		Left:           func(id covey.AccountID) bool { return e.directory.LeavingReplyApplies(id) },
 		Uploaded: func(ctx context.Context, id covey.ShardID, body storage.Body) (io.ReaderAt, error) {
 			return e.mailboxes.Uploaded(ctx, id, body)
 		},

@@ -199,7 +199,7 @@ func (n *Node) newReplier() {
 	e := &n.engine
 	n.replier = filter.NewReplier(filter.ReplierConfig{
 		Local: e.shards.Local, Mailboxes: e.mailboxes, Directory: activeDomains{e.directory}, Send: n.delivery.Answer, Hostname: n.cfg.Node.Hostname, Logger: n.cfg.Logger,
-		Sender: e.directory.ActiveSender, NotifyRejection: n.delivery.NotifyRejection, Left: e.directory.LeavingReplyApplies,
+		Sender: e.directory.ActiveSender, NotifyRejection: n.delivery.NotifyRejection, Left: activeDomains{e.directory}.sendsLeavingReply,
 		Language: func(ctx context.Context, a directory.Account) *i18n.Language {
 			return account.NoticeLanguage(ctx, e.directory, e.mailboxes, a)
 		},
@@ -211,6 +211,12 @@ func (n *Node) newReplier() {
 // activeDomains is a directory in which pending domains are not local. Replies to their addresses thus
 // follow the MX, and none is sent from them.
 type activeDomains struct{ *directory.Service }
+
+// sendsLeavingReply reports whether an administrator's reply for an account is in effect, and its domain may send it.
+func (d activeDomains) sendsLeavingReply(id covey.AccountID) bool {
+	a, err := d.ByID(context.Background(), id) // reads only the local replica
+	return err == nil && d.LeavingReplyApplies(id) && directory.Hosting{Directory: d.Service}.CheckSending(a.Address.Domain) == nil
+}
 
 // Local implements filter.Directory.
 func (d activeDomains) Local(domain string) bool {

@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
+	"github.com/covey-mail/covey/internal/testenv/mxstub"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 )
@@ -51,12 +53,7 @@ func TestSuspendedMailWaits(t *testing.T) {
 	call(t, n, ops.AliasAdd, admin.Alias{Address: "list@example.org", Targets: []string{"member@outside.example"}})
 	call(t, n, ops.AliasAdd, admin.Alias{Address: "list@other.example", Targets: []string{"neighbor@outside.example"}})
 	call(t, n, ops.UserSet, admin.UserRequest{Address: "bob@example.org", Forward: &admin.Forwarding{To: &[]string{"forward@outside.example", zoe}}})
-	script := `require \"vacation\"; redirect \"redirect@outside.example\"; keep; vacation \"Away\";`
-	replies := converseRaw(t, n, "managesieve", `AUTHENTICATE "PLAIN" "`+plainResponse(aliceAddr, "secret")+`"`,
-		`PUTSCRIPT "s" "`+script+`"`, `SETACTIVE "s"`, "LOGOUT")
-	if strings.Contains(replies, "\nNO") {
-		t.Fatal(replies)
-	}
+	activateScript(t, n, `require \"vacation\"; redirect \"redirect@outside.example\"; keep; vacation \"Away\";`)
 	call(t, n, ops.QueueHold, admin.HoldRequest{Hold: true})
 	submit(t, n, "earlier", "queued@outside.example", "reviewed@outside.example")
 
@@ -75,8 +72,9 @@ func TestSuspendedMailWaits(t *testing.T) {
 	if got := leaving(t, n, admin.OutgoingRequest{To: "member@outside.example"})[0].Recipients[0]; got.State != "held" || !strings.Contains(got.Reply, "suspended") {
 		t.Errorf("the queue lists %+v", got)
 	}
-	leaving(t, n, admin.OutgoingRequest{Change: admin.ReleaseOutgoing})
-	waitFor(t, "released mail is held again", func() bool { return slices.Equal(suspendedRecipients(t, n), waiting) })
+	if got := leaving(t, n, admin.OutgoingRequest{Change: admin.ReleaseOutgoing}); len(got) > 0 {
+		t.Errorf("released: %q", recipientsOf(got))
+	}
 	leaving(t, n, admin.OutgoingRequest{Change: admin.HoldOutgoing, To: "reviewed@outside.example"})
 	if got := len(remote.Mails()); got != 1 {
 		t.Fatalf("%d messages have left, want only the other customer's", got)
@@ -99,10 +97,46 @@ func TestSuspendedMailWaits(t *testing.T) {
 	}
 }
 
+// Deferred mail is marked only once it is due again.
+func TestDeferredMailWaitsForASuspension(t *testing.T) {
+	t.Parallel()
+	cfg := config(t.TempDir())
+	remote := outside(t, &cfg)
+	var accepts atomic.Bool
+	remote.Script(func(line string) mxstub.Step {
+		if strings.HasPrefix(line, "RCPT") && !accepts.Load() {
+			return mxstub.Step{Reply: "451 4.7.1 Greylisted"}
+		}
+		return mxstub.Step{}
+	})
+	n := withUsers(t, cfg)
+	submit(t, n, "deferred", "carol@outside.example")
+	queueIs := func(want string) func() bool {
+		return func() bool { return slices.Equal(recipientsOf(leaving(t, n, admin.OutgoingRequest{})), []string{want}) }
+	}
+	waitFor(t, "the message is deferred", queueIs("carol@outside.example waiting 1"))
+
+	setSuspended(t, n, "example.org", "on")
+	accepts.Store(true)
+	if got := leaving(t, n, admin.OutgoingRequest{Change: admin.RetryOutgoing}); len(got) > 0 {
+		t.Errorf("reported as retried: %q", recipientsOf(got))
+	}
+	waitFor(t, "the message is marked", func() bool { return len(suspendedRecipients(t, n)) == 1 })
+
+	call(t, n, ops.SendingHold, admin.HoldAccountRequest{Address: aliceAddr})
+	setSuspended(t, n, "example.org", "off")
+	if got := leaving(t, n, admin.OutgoingRequest{Change: admin.ReleaseOutgoing}); len(got) > 0 || len(remote.Mails()) > 0 {
+		t.Fatalf("the hold that began during the suspension has ended with it: %q", recipientsOf(got))
+	}
+	call(t, n, ops.SendingRelease, admin.Name{Name: aliceAddr})
+	waitFor(t, "the message arrives", func() bool { return remote.Copies("carol@outside.example", "Subject: deferred") == 1 })
+}
+
 func TestSuspensionKeepsAnAccountsHold(t *testing.T) {
 	t.Parallel()
 	n := withOutboundAndConsole(t)
 	holdAndSubmit(t, n, "held")
+	waitFor(t, "Alice is notified of the hold", func() bool { return messages(t, n) == 1 })
 	setDisabled(t, n, true)
 	before := call(t, n, ops.UserShow, admin.Name{Name: aliceAddr})
 	setSuspended(t, n, "example.org", "on")
@@ -176,10 +210,10 @@ func TestPendingDomainCannotSend(t *testing.T) {
 		return d
 	}
 	logIn(aliceAddr).say("MAIL FROM:<alice@example.org>", rejection, "MAIL FROM:<>", rejection, "MAIL FROM:<any@example.org>", rejection)
-	logIn(zoe).say("MAIL FROM:<alice@example.org>", rejection,
-		"MAIL FROM:<zoe@example.org>", "553", // an alias in a pending domain has no owners
+	logIn(zoe).say("MAIL FROM:<alice@example.org>", "553", // an address in a pending domain has no senders
+		"MAIL FROM:<zoe@example.org>", "553",
 		"MAIL FROM:<bob@example.org>", "553", // says nothing about another customer
-		"MAIL FROM:<"+zoe+">", "250", "RCPT TO:<"+zoe+">", "250", "DATA", "354", "From: alice@example.org\r\n\r\nhello\r\n.", rejection)
+		"MAIL FROM:<"+zoe+">", "250", "RCPT TO:<"+zoe+">", "250", "DATA", "354", "From: alice@example.org\r\n\r\nhello\r\n.", "55")
 	_, devices := addr(t, n, "devices")
 	printer, err := mailclient.Server{Addr: devices}.Connect() // dial would expect TLS
 	if err != nil {

@@ -58,25 +58,16 @@ func CheckSender(ctx context.Context, dir Directory, user *directory.Account, fr
 	if err != nil {
 		return err
 	}
-	if service, ok := dir.(*directory.Service); ok {
-		hosting := directory.Hosting{Directory: service}
-		err = cmp.Or(hosting.CheckSending(actor.Address.Domain), hosting.CheckSending(user.Address.Domain))
-		// An address in a pending domain has no senders. Only those who would be one learn the reason.
-		if err == nil && (allowed || isSendingDelegate(ctx, service, actor.ID, from)) {
-			err = hosting.CheckSending(from.Domain)
-		}
+	if !allowed {
+		err = &SenderError{From: from, Disabled: from.Key() == actor.Address.Key()}
 	}
-	if err != nil || allowed {
+	service, ok := dir.(*directory.Service)
+	if !ok {
 		return err
 	}
-	return &SenderError{From: from, Disabled: from.Key() == actor.Address.Key()}
-}
-
-// isSendingDelegate reports whether the account at an address has a share that lets the delegate send.
-func isSendingDelegate(ctx context.Context, dir *directory.Service, delegate covey.AccountID, address covey.Address) bool {
-	owner, err := dir.Lookup(ctx, address)
-	grants := func(s directory.Share) bool { return s.Delegate == delegate && s.SendAs }
-	return err == nil && slices.ContainsFunc(dir.SharesOf(owner.ID), grants)
+	// Only those who may use an address learn the state of its domain.
+	hosting := directory.Hosting{Directory: service}
+	return cmp.Or(hosting.CheckSending(actor.Address.Domain), hosting.CheckSending(user.Address.Domain), err, hosting.CheckSending(from.Domain))
 }
 
 // A Resolver looks up recipients. It is implemented by *delivery.Service, which documents the methods.

@@ -31,6 +31,8 @@ func (s *Service) recipient(a directory.Account, text string, at site) (covey.Ad
 		return to, covey.Errorf(covey.Invalid, "the link can be mailed only to an outside address, and %s is on this server", to)
 	case hosting.Pending(a.Address.Domain):
 		return to, covey.Errorf(covey.Conflict, "domain %s is pending and cannot send mail yet; copy the link instead", a.Address.Domain)
+	case hosting.Suspension(a.Address.Domain).Active:
+		return to, covey.Errorf(covey.Conflict, "domain %s is suspended and cannot send mail; copy the link instead", a.Address.Domain)
 	case at.localOnly:
 		return to, covey.Errorf(covey.Conflict, "the invitation was not sent: %s", localOnlyText)
 	case s.dir.SendHold(a.ID).Active():

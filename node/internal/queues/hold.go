@@ -54,8 +54,8 @@ func (s *Service) explainHold(desc *admin.Outgoing, m *storage.OutgoingMessage) 
 	}
 }
 
-// dropHeld removes the recipients that wait for the hold of the cluster or of an account to end. A retry
-// has ended their backoff, but does not send them.
+// dropHeld removes the recipients that wait for a suspension, or the hold of the cluster or of an account,
+// to end. A retry has ended their backoff, but does not send them.
 func (s *Service) dropHeld(ctx context.Context, list []storage.OutgoingMessage) []storage.OutgoingMessage {
 	dir := s.cfg.Directory
 	clusterHeld := dir.OutboundHold().Held
@@ -67,7 +67,7 @@ func (s *Service) dropHeld(ctx context.Context, list []storage.OutgoingMessage) 
 				return false
 			}
 			byCluster := clusterHeld && s.leavesCluster(ctx, &rcpt)
-			return byCluster || slices.ContainsFunc(outbound.Holders(m, &rcpt, s.delivers), onHold)
+			return byCluster || s.suspension(m, &rcpt).Active || slices.ContainsFunc(outbound.Holders(m, &rcpt, s.delivers), onHold)
 		})
 	}
 	return slices.DeleteFunc(list, func(m storage.OutgoingMessage) bool { return len(m.Recipients) == 0 })

@@ -9,14 +9,17 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
+func (s *Service) suspension(m *storage.OutgoingMessage, r *storage.OutgoingRecipient) directory.Suspension {
+	return outbound.SuspensionLookup(directory.Hosting{Directory: s.cfg.Directory}.Suspension).Of(m, r, s.delivers)
+}
+
 // explainDomainState updates the description of a queued message for a domain that is pending, or is or
 // was suspended.
 func (s *Service) explainDomainState(desc *admin.Outgoing, m *storage.OutgoingMessage) {
-	hosting := directory.Hosting{Directory: s.cfg.Directory}
-	awaitsActivation := hosting.Pending(naming.DomainOf(m.Sender)) && s.cfg.Scheduled.Holds(desc.Shard, m)
+	awaitsActivation := directory.Hosting{Directory: s.cfg.Directory}.Pending(naming.DomainOf(m.Sender)) && s.cfg.Scheduled.Holds(desc.Shard, m)
 	for i := range desc.Recipients {
 		r := &desc.Recipients[i]
-		suspension := outbound.SuspensionLookup(hosting.Suspension).Of(m, &m.Recipients[i], hosting.Delivers)
+		suspension := s.suspension(m, &m.Recipients[i])
 		switch {
 		case suspension.Active && r.State == "waiting":
 			r.State = "held"

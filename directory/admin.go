@@ -139,7 +139,11 @@ func (s *Service) SetAccount(ctx context.Context, addr covey.Address, quota *int
 	if quota != nil && *quota < DefaultQuota {
 		return covey.Errorf(covey.Invalid, "quota %d is negative", *quota)
 	}
-	return s.submit(ctx, SetAccount{Address: speller{s.state}.accountToChange(addr), Quota: quota, Disabled: disabled}.at(s.now(), s.Level()))
+	c := SetAccount{Address: speller{s.state}.accountToChange(addr), Quota: quota, Disabled: disabled}
+	if quota != nil && feature.Plans.On(s.Level()) {
+		return s.submit(ctx, setAccountAt{c, s.now()})
+	}
+	return s.submit(ctx, c)
 }
 
 // SetPassword changes an account's password. secret is interpreted as in AddAccount.

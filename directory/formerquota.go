@@ -1,6 +1,9 @@
 package directory
 
 import (
+	"cmp"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -8,30 +11,25 @@ import (
 	"github.com/covey-mail/covey/internal/wire"
 )
 
-// formerQuotaControl is the control that holds a formerQuota.
+// formerQuotaControl is the control that holds up to two formerQuota values, the older one first.
 const formerQuotaControl = "former-quota"
 
 // A formerQuota is the quota that an account had before it was lowered. It keeps limiting the account's
 // deleted mail until all that was deleted before has expired, so that a mistake, such as 50 bytes for
 // 50 GiB, destroys nothing.
 type formerQuota struct {
-	quota   int64
+	quota   int64 // math.MaxInt64 for unlimited
 	lowered time.Time
 }
 
-func (f formerQuota) encode() []byte { return appendTime(wire.AppendInt(nil, f.quota), f.lowered) }
+func appendFormerQuota(b []byte, f formerQuota) []byte {
+	return appendTime(wire.AppendInt(b, f.quota), f.lowered)
+}
 
-// retentionLimit returns the limit on deleted mail, given a quota and the value of formerQuotaControl.
-func retentionLimit(quota int64, control []byte, now time.Time, keep time.Duration) int64 {
-	r := wire.NewReader(control)
-	former := formerQuota{r.Int(), readTime(r)}
-	switch {
-	case r.End() != nil || now.Sub(former.lowered) > keep:
-		return quota
-	case quota == 0 || former.quota == 0:
-		return 0
-	}
-	return max(quota, former.quota)
+// formerQuotas returns the values in formerQuotaControl that were lowered since a time.
+func formerQuotas(control []byte, since time.Time) []formerQuota {
+	list := readList(wire.NewReader(control), 2, 2, func(r *wire.Reader) formerQuota { return formerQuota{r.Int(), readTime(r)} })
+	return slices.DeleteFunc(list, func(f formerQuota) bool { return f.lowered.Before(since) })
 }
 
 // DeletedMail has the rules for mail that is deleted but can still be recovered.
@@ -50,7 +48,13 @@ func (d DeletedMail) Limit(id covey.AccountID, quota int64) int64 {
 	} else if control == nil {
 		return quota
 	}
-	return retentionLimit(quota, control, s.now(), s.Settings().KeepDeleted)
+	for _, f := range formerQuotas(control, s.now().Add(-s.Settings().KeepDeleted)) {
+		if f.quota == math.MaxInt64 {
+			return 0
+		}
+		quota = max(quota, f.quota)
+	}
+	return quota
 }
 
 // A formerQuotaStore stores the formerQuota of accounts. The caller must hold State.mu.
@@ -69,8 +73,14 @@ func (st formerQuotaStore) record(a Account, quota int64, now time.Time) error {
 		return err
 	}
 	was := (&Credentials{Authenticators: list}).controlValue(formerQuotaControl)
-	former := formerQuota{retentionLimit(a.Quota, was, now, s.meta.keepDeleted), now}
-	_, err = SetAuthenticator{Account: a.ID, Authenticator: Authenticator{accountControl, formerQuotaControl, former.encode()}, Was: was}.apply(s)
+	former := formerQuotas(was, now.Add(-s.meta.keepDeleted))
+	latest := formerQuota{cmp.Or(a.Quota, math.MaxInt64), now}
+	if len(former) == 2 { // the older one is never extended, so repeated lowering cannot keep a quota alive
+		latest.quota = max(latest.quota, former[1].quota)
+		former = former[:1]
+	}
+	value := wire.AppendList(nil, append(former, latest), appendFormerQuota)
+	_, err = SetAuthenticator{Account: a.ID, Authenticator: Authenticator{accountControl, formerQuotaControl, value}, Was: was}.apply(s)
 	return err
 }
 
@@ -78,14 +88,6 @@ func (st formerQuotaStore) record(a Account, quota int64, now time.Time) error {
 type setAccountAt struct {
 	SetAccount
 	Time time.Time
-}
-
-// at returns the command to propose for c at a cluster level.
-func (c SetAccount) at(now time.Time, level uint32) Command {
-	if c.Quota == nil || !feature.Plans.On(level) {
-		return c
-	}
-	return setAccountAt{c, now}
 }
 
 func (setAccountAt) format() commandFormat { return commandFormat{version23, typeSetAccount} }

@@ -25,14 +25,20 @@ func TestLoweredQuotaKeepsLimitingDeletedMail(t *testing.T) {
 		{"lowered", 0, 50, 200},
 		{"lowered again", 6 * day, 40, 200},
 		{"raised a little", 0, 60, 200},
-		{"a week later", 7 * day, 60, 200},
-		{"when all has expired", time.Second, 60, 60},
+		{"a week after the first change", day, 60, 200},
+		{"when that has expired", time.Second, 60, 60},
 		{"lowered after that", 0, 10, 60},
 		{"raised beyond it", 0, 300, 300},
 		{"unlimited", 0, 0, 0},
 		{"limited again", 0, 500, 0},
 		{"lowered once more", day, 400, 0},
 		{"in the end", 8 * day, 400, 400},
+		{"lowered on day 0", 0, 300, 400},
+		{"lowered on day 3", 3 * day, 200, 400},
+		{"lowered on day 6", 3 * day, 100, 400},
+		{"lowered on day 9", 3 * day, 90, 300},
+		{"lowered on day 12", 3 * day, 80, 300},
+		{"lowered on day 15", 3 * day, 70, 100},
 	} {
 		now = now.Add(step.after)
 		if err := l.SetAccount(t.Context(), at("alice"), &step.quota, nil); err != nil {

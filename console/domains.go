@@ -85,8 +85,9 @@ func (v *request) awaitKey(domain string) {
 }
 
 // findDomain returns the domain that the request names.
-func (v *request) findDomain() (admin.Domain, error) {
-	found, err := call(v, ops.DomainSearch, ops.DomainQuery{Only: []string{v.field("name")}, Limit: 1})
+func (v *request) findDomain(q ops.DomainQuery) (admin.Domain, error) {
+	q.Only, q.Limit = []string{v.field("name")}, 1
+	found, err := call(v, ops.DomainSearch, q)
 	if err != nil {
 		return admin.Domain{}, err
 	}
@@ -121,14 +122,9 @@ type dnsRecord struct {
 
 func (v *request) showDomain() (err error) {
 	page := domainPage{Languages: i18n.All()}
-	if page.Domain, err = v.findDomain(); err != nil {
+	if page.Domain, err = v.findDomain(ops.DomainQuery{Usage: v.field("usage") != "", HostedUsage: true}); err != nil {
 		return err
 	}
-	measured := []admin.Domain{page.Domain}
-	if err := measureHosted(v, measured); err != nil {
-		return err
-	}
-	page.Domain = measured[0]
 	page.OptionsForm = optionsHandler{v}.domainForm(page.Domain)
 	page.Hosting = cutHosting(&page.OptionsForm)
 	ctx, cancel := context.WithTimeout(v.ctx, dnsTimeout)
@@ -189,7 +185,7 @@ func describeRecords(records []admin.DNSRecord) (list []dnsRecord) {
 }
 
 func (v *request) removeDomain() error {
-	d, err := v.findDomain()
+	d, err := v.findDomain(ops.DomainQuery{})
 	if err != nil {
 		return err
 	}

@@ -33,38 +33,11 @@ func cutHosting(f *optionsForm) hostingSection {
 
 func summarizeDomain(d admin.Domain) settings.DomainSummary { return settings.DomainSummary{Domain: d} }
 
-// measureHosted adds the usage of the domains that have a plan or a state. Measuring reads every account,
-// so the others have it only on request.
-func measureHosted(v *request, list []admin.Domain) error {
-	var names []string
-	for _, d := range list {
-		if summarizeDomain(d).Hosted() || v.field("usage") != "" {
-			names = append(names, d.Name)
-		}
-	}
-	if names == nil {
-		return nil
-	}
-	found, err := call(v, ops.DomainSearch, ops.DomainQuery{Only: names, Limit: len(names), Usage: true})
-	for _, measured := range found.Domains {
-		i := slices.IndexFunc(list, func(d admin.Domain) bool { return d.Name == measured.Name })
-		list[i] = measured
-	}
-	return err
-}
-
 // addOwnDomains fills in the overview of a role that does not see the nodes.
 func (p *overviewPage) addOwnDomains(v *request) error {
-	first, err := call(v, ops.DomainSearch, ops.DomainQuery{Limit: pageSize})
-	if err != nil {
-		return err
-	}
+	first, err := call(v, ops.DomainSearch, ops.DomainQuery{Limit: pageSize, HostedUsage: !v.wantsPart("health")})
 	p.Domains = first.Domains
 	p.MoreDomains = first.More
-	if v.wantsPart("health") {
-		return nil
-	}
-	err = measureHosted(v, p.Domains)
 	p.Measured = slices.ContainsFunc(p.Domains, func(d admin.Domain) bool { return d.Usage != nil })
 	return err
 }

@@ -84,7 +84,7 @@ func (v optionsHandler) save(f optionsForm, back string, set func(map[string]str
 }
 
 func (v optionsHandler) saveDomain() error {
-	d, err := v.findDomain()
+	d, err := v.findDomain(ops.DomainQuery{})
 	if err != nil {
 		return err
 	}

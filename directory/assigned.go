@@ -4,13 +4,30 @@ import (
 	"math"
 
 	"zombiezen.com/go/sqlite"
+
+	"github.com/covey-mail/covey"
 )
 
-// Assigned returns the sum of the quotas of a domain's accounts, and the number of its accounts that have
-// no quota. A sum above math.MaxInt64 is returned as that value. Removed accounts are not counted.
-func (h Hosting) Assigned(name string) (bytes int64, unlimited int64) {
+// A PlanUsage is what counts toward the limits of a Plan. Removed accounts do not.
+type PlanUsage struct {
+	Accounts, Aliases int64
+	AssignedBytes     int64 // the sum of the quotas, or math.MaxInt64 if it is greater
+	UnlimitedAccounts int64 // have no quota
+}
+
+// Usage returns what a domain has. If it has a plan, that includes its domain aliases, which the plan covers.
+func (h Hosting) Usage(name string) (_ PlanUsage, err error) {
 	d, _ := h.lookup(name)
-	return d.assigned.bytes(), d.assigned.unlimited
+	u := tally{d.accounts, d.aliases, d.assigned}
+	if d.plan().IsSet() {
+		name = h.Directory.DomainName(name)
+		p := planChecker{s: h.Directory.state}
+		err = p.locked(covey.Address{}, func(row) (_ any, err error) {
+			u, err = p.usage(name)
+			return nil, err
+		})
+	}
+	return PlanUsage{u.accounts, u.aliases, u.assigned.bytes(), u.assigned.unlimited}, err
 }
 
 // A quotaSum adds up the quotas of accounts. The upper and lower 32 bits of the quotas are added

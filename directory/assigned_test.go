@@ -16,9 +16,9 @@ func addWithQuota(name string, quota int64) AddAccounts {
 
 func (l local) expectAssigned(when, domain string, wantBytes, wantUnlimited int64) {
 	l.t.Helper()
-	bytes, unlimited := Hosting{l.Service}.Assigned(domain)
-	if bytes != wantBytes || unlimited != wantUnlimited {
-		l.t.Errorf("%s: %s has %d bytes and %d unlimited accounts, want %d and %d", when, domain, bytes, unlimited, wantBytes, wantUnlimited)
+	u, err := Hosting{l.Service}.Usage(domain)
+	if err != nil || u.AssignedBytes != wantBytes || u.UnlimitedAccounts != wantUnlimited {
+		l.t.Errorf("%s: %s has %+v (%v), want %d bytes and %d unlimited accounts", when, domain, u, err, wantBytes, wantUnlimited)
 	}
 }
 

@@ -99,3 +99,17 @@ func TestPendingDomainKeepsTheLoginDomain(t *testing.T) {
 		}
 	}
 }
+
+// The fallback domain is also the one that completes the addresses of host mail.
+func TestPendingDomainKeepsThePostmaster(t *testing.T) {
+	t.Parallel()
+	l := withPeople(t, Level)
+	if err := (Options{l.Service}).AddDomain(t.Context(), "0.example", optionTexts{option.Pending: option.On}); err != nil {
+		t.Fatal(err)
+	}
+	l.must(addAccount("postmaster@0.example"))
+	l.barePostmasterIs(alice)
+	if got := (NodePostmaster{l.Service}).FallbackDomain(); got != "a.example" {
+		t.Errorf("the fallback domain is %q", got)
+	}
+}

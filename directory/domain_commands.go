@@ -35,7 +35,7 @@ func (st domainStore) add(c AddDomain, options option.Set) (any, error) {
 	if err := (loginDomainStore{st.s}).beforeAdd(); err != nil {
 		return nil, err
 	}
-	return nil, st.insertWith(c, options)
+	return nil, st.insert(c, options)
 }
 
 // checkAdd returns the reason why the domain cannot be added, if any.
@@ -53,10 +53,8 @@ func (st domainStore) checkAdd(c AddDomain) error {
 	return nil
 }
 
-func (st domainStore) insert(c AddDomain) error { return st.insertWith(c, nil) }
-
-// insertWith publishes a domain and its options in one step, because readers do not wait for the end of a command.
-func (st domainStore) insertWith(c AddDomain, options option.Set) error {
+// insert publishes a domain and its options in one step, because readers do not wait for the end of a command.
+func (st domainStore) insert(c AddDomain, options option.Set) error {
 	s := st.s
 	d := domain{id: s.meta.nextDomain, created: c.Time, options: options}
 	s.updateMeta(func(m *meta) { m.nextDomain++ })

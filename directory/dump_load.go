@@ -350,7 +350,7 @@ func (s *State) loadDomain(d DumpedDomain) (any, error) {
 	if rejection := (domainStore{s}).checkAdd(add); rejection != nil {
 		return rejection, nil
 	}
-	if err := (domainStore{s}).insert(add); err != nil { // unlike apply, it leaves the login domain as the dump has it
+	if err := (domainStore{s}).insert(add, nil); err != nil { // unlike apply, it leaves the login domain as the dump has it
 		return nil, err
 	}
 	return loadEach(d.Keys, func(k DumpedKey) (any, error) {

@@ -135,13 +135,7 @@ func checkOptions(accounts []DumpedAccount, level uint32) error {
 
 // checkHostingOptions returns an error if some nodes would ignore a plan or a state in a domain's options.
 func checkHostingOptions(options option.Set, level uint32) error {
-	d := domain{options: options}
-	switch {
-	case d.pending():
-		return feature.PendingDomains.Require(level)
-	case d.suspended():
-		return feature.Suspension.Require(level)
-	case d.plan().IsSet():
+	if (domain{options: options}).isCustomer() {
 		return feature.Plans.Require(level)
 	}
 	return nil

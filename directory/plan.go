@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/covey-mail/covey"
@@ -8,14 +9,14 @@ import (
 	"github.com/covey-mail/covey/internal/feature"
 )
 
-// A planUsage is what a Plan limits. In a planChange it is a difference, and can be negative.
-type planUsage struct {
+// A tally counts what a Plan limits. In a planChange it is a difference, and can be negative.
+type tally struct {
 	accounts, aliases int64
 	assigned          quotaSum
 }
 
 // add returns u plus n times v.
-func (u planUsage) add(v planUsage, n int64) planUsage {
+func (u tally) add(v tally, n int64) tally {
 	u.accounts += n * v.accounts
 	u.aliases += n * v.aliases
 	u.assigned.high += n * v.assigned.high
@@ -27,18 +28,18 @@ func (u planUsage) add(v planUsage, n int64) planUsage {
 // A planChange is the effect of a command on one domain.
 type planChange struct {
 	domain string
-	planUsage
+	tally
 }
 
 func accountChange(domain string, quota, n int64) planChange {
-	return planChange{domain, planUsage{accounts: n, assigned: quotaSum{}.add(quota, n)}}
+	return planChange{domain, tally{accounts: n, assigned: quotaSum{}.add(quota, n)}}
 }
 
 func quotaChange(domain string, from, to int64) planChange {
-	return planChange{domain, planUsage{assigned: quotaSum{}.add(from, -1).add(to, 1)}}
+	return planChange{domain, tally{assigned: quotaSum{}.add(from, -1).add(to, 1)}}
 }
 
-func aliasChange(domain string, n int64) planChange { return planChange{domain, planUsage{aliases: n}} }
+func aliasChange(domain string, n int64) planChange { return planChange{domain, tally{aliases: n}} }
 
 // A planChecker enforces plans. A command calls it before it changes anything, so the limits are exact
 // under concurrent requests. Commands that load a dump, or follow SQL or LDAP, do not. The caller must
@@ -52,7 +53,7 @@ type planChecker struct {
 	// These are nil except in a PlanForecast, where they hold the changes that are assumed to be made.
 	plans     map[string]Plan
 	primaries map[string]string
-	added     map[string]planUsage // by domain, including that of its domain aliases
+	added     map[string]tally // by domain, including that of its domain aliases
 }
 
 func (p planChecker) plan(name string) Plan {
@@ -93,12 +94,12 @@ func (p planChecker) chain(name string) (chain []string, err error) {
 }
 
 // usage returns what counts toward a domain's plan.
-func (p planChecker) usage(name string) (planUsage, error) {
+func (p planChecker) usage(name string) (tally, error) {
 	total := p.added[name]
 	family := []string{name}
 	for i := 0; i < len(family); i++ {
 		d := p.s.domains[family[i]]
-		total = total.add(planUsage{d.accounts, d.aliases, d.assigned}, 1)
+		total = total.add(tally{d.accounts, d.aliases, d.assigned}, 1)
 		catchAll, err := p.s.read(covey.Address{Domain: family[i]})
 		if err != nil {
 			return total, err
@@ -132,36 +133,32 @@ func (p planChecker) resolveQuota(domain string, quota, fallback int64) (int64, 
 // check rejects changes that together would exceed a plan. Its return values have the same meaning as
 // in Command.apply.
 func (p planChecker) check(changes ...planChange) (any, error) {
-	var sums []planChange // not a map, so that every replica reports the same domain
+	sums := make(map[string]tally)
 	for _, c := range changes {
 		chain, err := p.chain(c.domain)
 		if err != nil {
 			return nil, err
 		}
 		for _, name := range chain {
-			if i := slices.IndexFunc(sums, func(sum planChange) bool { return sum.domain == name }); i >= 0 {
-				sums[i].planUsage = sums[i].add(c.planUsage, 1)
-			} else {
-				sums = append(sums, planChange{name, c.planUsage})
-			}
+			sums[name] = sums[name].add(c.tally, 1)
 		}
 	}
-	for _, sum := range sums {
-		plan := p.plan(sum.domain)
+	for _, name := range slices.Sorted(maps.Keys(sums)) { // so that every replica reports the same domain
+		plan := p.plan(name)
 		if !plan.IsSet() {
 			continue
 		}
-		used, err := p.usage(sum.domain)
+		used, err := p.usage(name)
 		if err != nil {
 			return nil, err
 		}
-		if rejection := sum.exceeded(plan, used); rejection != nil {
+		if rejection := (planChange{name, sums[name]}).exceeded(plan, used); rejection != nil {
 			return rejection, nil
 		}
 	}
 	if p.added != nil {
-		for _, sum := range sums {
-			p.added[sum.domain] = p.added[sum.domain].add(sum.planUsage, 1)
+		for name, sum := range sums {
+			p.added[name] = p.added[name].add(sum, 1)
 		}
 	}
 	return nil, nil
@@ -197,7 +194,7 @@ func (p planChecker) checkAlias(a Alias, current row) (any, error) {
 			return nil, err
 		}
 		used.aliases += added
-		changes = append(changes, planChange{to, used}, planChange{from, planUsage{}.add(used, -1)})
+		changes = append(changes, planChange{to, used}, planChange{from, tally{}.add(used, -1)})
 	}
 	return p.check(changes...)
 }
@@ -213,8 +210,8 @@ func (p planChecker) checkRename(c RenameAccount, quota int64, replacesAlias boo
 
 // exceeded returns an error if the change increases something beyond its limit. Whatever is already
 // beyond its limit may stay there.
-func (c planChange) exceeded(plan Plan, used planUsage) error {
-	after := used.add(c.planUsage, 1)
+func (c planChange) exceeded(plan Plan, used tally) error {
+	after := used.add(c.tally, 1)
 	const advice = "or ask for a larger plan; an operator can raise the limit with `covey domain set %[1]s "
 	switch {
 	case c.accounts > 0 && plan.MaxAccounts >= 0 && after.accounts > plan.MaxAccounts:
@@ -226,7 +223,8 @@ func (c planChange) exceeded(plan Plan, used planUsage) error {
 	case plan.TotalQuota == 0:
 		return nil
 	case c.assigned.unlimited > 0:
-		return covey.Errorf(covey.Limit, "%s has a total quota of %s, so an account cannot be unlimited; give the account a quota",
+		return covey.Errorf(covey.Limit, "%s has a total quota of %s, so an account cannot be unlimited; give the account a quota, "+
+			"or, to recover an unlimited account, create a new one and copy the mail with `covey undelete --into` or `covey restore --into`",
 			c.domain, bytesize.Format(plan.TotalQuota))
 	case c.assigned.exceeds(0) && after.assigned.exceeds(plan.TotalQuota):
 		return covey.Errorf(covey.Limit, "%s has assigned %s of its total quota of %s, and this needs %s more; lower a quota, "+advice+"--total-quota`",

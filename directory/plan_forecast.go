@@ -1,7 +1,7 @@
 package directory
 
 import (
-	"maps"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/option"
@@ -15,47 +15,35 @@ type PlanForecast struct{ checker planChecker }
 // Forecast returns a PlanForecast that starts from the local replica.
 func (h Hosting) Forecast() *PlanForecast {
 	return &PlanForecast{planChecker{
-		s: h.Directory.state, plans: make(map[string]Plan), primaries: make(map[string]string), added: make(map[string]planUsage),
+		s: h.Directory.state, plans: make(map[string]Plan), primaries: make(map[string]string), added: make(map[string]tally),
 	}}
 }
 
 // ChangeDomain assumes an Options.ChangeDomain, at most once for each domain.
 func (f *PlanForecast) ChangeDomain(name string, texts map[string]string) {
 	d, _ := f.checker.s.domain(name)
-	options := make(option.Set)
-	maps.Copy(options, d.options)
-	for name, text := range texts {
-		options[name] = option.Value{Text: text}
-	}
-	f.checker.plans[name] = domain{options: options}.plan()
+	f.checker.plans[name] = domain{options: d.options.With(option.NewSet(texts, time.Time{}))}.plan()
 }
 
 // DefaultQuota returns the quota that DefaultQuota stands for in a domain, given Settings.Quota.
 func (f *PlanForecast) DefaultQuota(domain string, ofCluster int64) (quota int64, err error) {
-	err = f.locked(func() (any, error) {
+	err = f.checker.locked(covey.Address{}, func(row) (any, error) {
 		quota, err = f.checker.resolveQuota(domain, DefaultQuota, ofCluster)
 		return nil, err
 	})
 	return quota, err
 }
 
-// AddAccount checks a new account, whose quota must not be DefaultQuota.
-func (f *PlanForecast) AddAccount(domain string, quota int64) error {
-	return f.locked(func() (any, error) { return f.checker.check(accountChange(domain, quota, 1)) })
-}
-
-// SetQuota checks a new quota for an account, which must not be DefaultQuota.
-func (f *PlanForecast) SetQuota(a Account, quota int64) error {
-	return f.locked(func() (any, error) { return f.checker.check(quotaChange(a.Address.Domain, a.Quota, quota)) })
+// PutAccount checks an account that is created or gets a new quota, which must not be DefaultQuota.
+func (f *PlanForecast) PutAccount(addr covey.Address, quota int64) error {
+	return f.checker.locked(addr, func(current row) (any, error) {
+		return f.checker.checkAccount(NewAccount{Address: addr, Quota: quota}, current)
+	})
 }
 
 // PutAlias checks an alias that is created or replaced.
 func (f *PlanForecast) PutAlias(addr covey.Address, targets []covey.Address) error {
-	return f.locked(func() (any, error) {
-		current, err := f.checker.s.read(addr)
-		if err != nil {
-			return nil, err
-		}
+	return f.checker.locked(addr, func(current row) (any, error) {
 		rejection, err := f.checker.checkAlias(Alias{Address: addr, Targets: targets}, current)
 		if rejection == nil && addr.Local == "" {
 			f.checker.primaries[addr.Domain] = aliasedDomain(targets)
@@ -64,15 +52,19 @@ func (f *PlanForecast) PutAlias(addr covey.Address, targets []covey.Address) err
 	})
 }
 
-// locked runs a function of the checker, and returns its rejection as an error.
-func (f *PlanForecast) locked(check func() (any, error)) error {
-	s := f.checker.s
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.checkOpen(); err != nil {
+// locked runs a check outside of a command, and returns its rejection as an error. The check gets the
+// row at addr, which is empty for the zero address.
+func (p planChecker) locked(addr covey.Address, check func(row) (any, error)) error {
+	p.s.mu.Lock()
+	defer p.s.mu.Unlock()
+	if err := p.s.checkOpen(); err != nil {
 		return err
 	}
-	rejection, err := check()
+	current, err := p.s.read(addr)
+	if err != nil {
+		return err
+	}
+	rejection, err := check(current)
 	if rejection != nil {
 		return rejection.(error)
 	}

@@ -145,6 +145,7 @@ func TestTotalQuota(t *testing.T) {
 	l.exceeds("cannot be unlimited",
 		addWithQuota("new", 0), addWithQuota("new", DefaultQuota), quotaCommand("alice", 0), quotaCommand("alice", DefaultQuota),
 		ReviveAccount{Account: 6}, restoreWithQuota("restored", 0), RenameAccount{at("free@b.example"), at("moved")})
+	l.exceeds("`covey undelete --into`", ReviveAccount{Account: 6})
 	disabling := quotaCommand("alice", 301)
 	disabling.Disabled = ptr(true)
 	l.exceeds("total quota of 300 B", disabling, quotaCommand("free", 201), addWithQuota("new", math.MaxInt64), quotaCommand("free", math.MaxInt64))
@@ -197,6 +198,11 @@ func TestPlanCoversDomainAliases(t *testing.T) {
 	l.exceeds("a.example has assigned 200 B", quotaCommand("alice", 101), quotaCommand("bob@b.example", 101))
 	l.fits(RenameAccount{at("bob@b.example"), at("bob@c.example")})
 	l.exceeds("a.example has 1 of 1 aliases", setAlias("info", "alice"))
+	for name, want := range map[string]PlanUsage{"A.example": {2, 1, 200, 0}, "c.example": {1, 1, 100, 0}, "unknown.example": {}} {
+		if got, err := (Hosting{l.Service}).Usage(name); got != want || err != nil {
+			t.Errorf("the usage of %s is %+v (%v), want %+v", name, got, err, want)
+		}
+	}
 
 	// The primary domain can itself become an alias.
 	l.must(AddDomain{"d.example", testTime})
@@ -312,21 +318,20 @@ func TestPlanForecast(t *testing.T) {
 	f := Hosting{l.Service}.Forecast()
 	f.ChangeDomain("a.example", optionTexts{option.MaxAccounts: "3", option.TotalQuota: "300", option.DefaultQuota: "7"})
 	f.ChangeDomain("new.example", optionTexts{option.MaxAccounts: "1"})
-	alice := l.credentials("alice").Account
 	for i, tt := range []struct {
 		err  error
 		want string
 	}{
-		{f.AddAccount("a.example", 201), "has assigned 100 B"},
-		{f.AddAccount("a.example", 100), ""},
-		{f.SetQuota(alice, 201), "has assigned 200 B"},
-		{f.SetQuota(alice, 50), ""},
+		{f.PutAccount(at("new"), 201), "has assigned 100 B"},
+		{f.PutAccount(at("new"), 100), ""},
+		{f.PutAccount(at("alice"), 201), "has assigned 200 B"},
+		{f.PutAccount(at("alice"), 50), ""},
 		{f.PutAlias(at("@b.example"), []covey.Address{at("@a.example")}), ""},
-		{f.AddAccount("a.example", 1), "a.example has 3 of 3 accounts"},
+		{f.PutAccount(at("new"), 1), "a.example has 3 of 3 accounts"},
 		{f.PutAlias(at("info@b.example"), []covey.Address{at("alice")}), ""},
 		{f.PutAlias(at("sales"), []covey.Address{at("alice")}), "a.example has 1 of 1 aliases"},
-		{f.AddAccount("new.example", 0), ""},
-		{f.AddAccount("new.example", 0), "new.example has 1 of 1 accounts"},
+		{f.PutAccount(at("new@new.example"), 0), ""},
+		{f.PutAccount(at("new@new.example"), 0), "new.example has 1 of 1 accounts"},
 	} {
 		if (tt.err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(tt.err), tt.want) {
 			t.Errorf("change %d: got %v, want %q", i, tt.err, tt.want)

@@ -87,7 +87,7 @@ func TestBillingSystemNeedsOneRequestPerTask(t *testing.T) {
 	r.apis[admin.DomainAdmin].send(http.MethodPost, "/api/v1/domains", "application/json", strings.NewReader(`{"name":"e.example","pending":true}`)).expect(403)
 
 	call(t, r.n, ops.UserAdd, admin.UserRequest{Address: "a@c.example", NoPassword: true, Quota: new(int64(7000))})
-	const usage = `"usage":{"used_bytes":0,"assigned_bytes":7000,"unlimited_accounts":0,"incomplete":false}`
+	const usage = `"usage":{"used_bytes":0,"accounts":1,"aliases":0,"assigned_bytes":7000,"unlimited_accounts":0,"incomplete":false}`
 	r.request(http.MethodGet, "/domains/c.example", "").expect(200, plan, usage)
 	r.request(http.MethodGet, "/domains/c.example?usage=false", "").expect(200, `!"usage"`)
 	r.request(http.MethodGet, "/domains?usage=true&limit=1", "").expect(200, usage, "next_cursor", "!d.example")

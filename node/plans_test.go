@@ -146,4 +146,13 @@ func TestDomainAliasStaysUnderThePlan(t *testing.T) {
 	}
 	body := strings.NewReader(`{"address":"new@example.com","password":"correct horse battery"}`)
 	customer.send(http.MethodPost, "/api/v1/accounts", "application/json", body).expect(422, "example.org has 4 of 4 accounts")
+
+	// Admins see the numbers that are enforced.
+	call(t, r.n, ops.DomainSet, admin.DomainRequest{Domain: "example.org", Options: map[string]string{option.MaxAccounts: "5", option.MaxAliases: "2", option.TotalQuota: "2GiB"}})
+	call(t, r.n, ops.UserAdd, admin.UserRequest{Address: "new@example.com", NoPassword: true, Quota: new(int64(1 << 30))})
+	call(t, r.n, ops.AliasAdd, admin.Alias{Address: "info@example.com", Targets: []string{"new@example.com"}})
+	for _, path := range []string{"/", "/domains/show?name=example.org"} {
+		r.consoles[admin.DomainAdmin].get(path).expect(200, "5 of 5 accounts", "1 of 2 aliases", "1.0 GiB of 2.0 GiB assigned", "!example.com")
+	}
+	customer.get("/api/v1/domains/example.org").expect(200, `"accounts":4`, `"accounts":5,"aliases":1,"assigned_bytes":1073741824`)
 }

@@ -63,8 +63,8 @@ func usageRow(d settings.DomainSummary) []string {
 	if n := d.Usage.UnlimitedAccounts; n > 0 {
 		assigned += fmt.Sprintf(" (%d unlimited)", n)
 	}
-	accounts := against(int64(d.Accounts), optionname.MaxAccounts, count)
-	aliases := against(int64(d.Aliases), optionname.MaxAliases, count)
+	accounts := against(d.Usage.Accounts, optionname.MaxAccounts, count)
+	aliases := against(d.Usage.Aliases, optionname.MaxAliases, count)
 	return []string{d.Name, accounts, aliases, used, assigned}
 }
 
@@ -73,12 +73,10 @@ func addStates(list []admin.Domain, header string, rows [][]string) string {
 	states := make([]string, len(list))
 	for i, d := range list {
 		var words []string
-		summary := settings.DomainSummary{Domain: d}
-		if summary.Pending() {
-			words = append(words, "pending")
-		}
-		if summary.Suspended() {
-			words = append(words, "suspended")
+		for _, state := range []string{optionname.Pending, optionname.Suspended} {
+			if _, ok := d.Options.All()[state]; ok {
+				words = append(words, state)
+			}
 		}
 		states[i] = strings.Join(words, ",")
 	}

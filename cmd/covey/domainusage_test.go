@@ -1,12 +1,16 @@
 package main
 
 import (
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/covey-mail/covey/internal/admin/settings"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -35,9 +39,9 @@ func TestDomainListWithUsage(t *testing.T) {
 	}
 	size := int64(len(message))
 	want := map[string]admin.DomainUsage{
-		"a.example": {UsedBytes: size, UnlimitedAccounts: 1},
-		"b.example": {UsedBytes: 3 * size, AssignedBytes: 3 << 30},
-		"c.example": {},
+		"a.example": {UsedBytes: size, Accounts: 1, UnlimitedAccounts: 1},
+		"b.example": {UsedBytes: 3 * size, Accounts: 3, AssignedBytes: 3 << 30},
+		"c.example": {Aliases: 1},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("usage (-want +got):\n%s", diff)
@@ -48,16 +52,34 @@ func TestDomainListWithUsage(t *testing.T) {
 	wantText(t, words("domain", "list"), "STATE", "c.example 0 1 a.example pending,suspended")
 	wantText(t, f.run("domain", "show", "b.example"), "pending: on", "3 of 10 accounts, 0 of 0 aliases", "75 B used, 3.0 GiB of 5.0 GiB assigned")
 	wantText(t, f.run("domain", "show", "a.example", "--usage"), "pending: off", "1 account, 0 aliases", "1 account without a quota")
+	for domain, warns := range map[string]bool{"a.example": true, "b.example": false} {
+		r := covey(t, "", "domain", "set", domain, "--total-quota", "9GiB", "--data", f.data)
+		if r.code != 0 || strings.Contains(r.err, "does not limit accounts without a quota") != warns {
+			t.Errorf("a total quota for %s: status %d, %q", domain, r.code, r.err)
+		}
+	}
 }
 
 func TestIncompleteUsageIsMarkedAndFails(t *testing.T) {
 	t.Parallel()
-	complete := admin.Domain{Usage: &admin.DomainUsage{UsedBytes: 5}}
-	partial := admin.Domain{Usage: &admin.DomainUsage{UsedBytes: 5, Incomplete: true}}
-	if checkComplete([]admin.Domain{complete}) != nil || checkComplete([]admin.Domain{complete, partial}) == nil {
-		t.Error("only an incomplete list must fail")
+	data := t.TempDir()
+	l, err := net.Listen("unix", filepath.Join(data, admin.SocketName))
+	if err != nil {
+		t.Fatal(err)
 	}
-	summary := settings.DomainSummary{Domain: partial}
-	wantText(t, strings.Join(usageRow(summary), "|"), "|5 B (incomplete)|")
-	wantText(t, summary.UsedText(), "at least 5 B used (incomplete)")
+	node := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"domains":[{"name":"a.example","usage":{"used_bytes":5,"incomplete":true}},{"name":"b.example","usage":{}}]}`)
+	})}}
+	node.Start()
+	defer node.Close()
+	for command, want := range map[string]string{
+		"list --usage":           "5 B (incomplete)",
+		"list --usage --json":    `"incomplete": true`,
+		"show a.example --usage": "at least 5 B used (incomplete)",
+	} {
+		r := covey(t, "", strings.Fields("domain "+command+" --data "+data)...)
+		if r.code != 1 || !strings.Contains(r.out, want) || !strings.Contains(r.err, "the usage is incomplete") {
+			t.Errorf("%s: status %d\n%s%s", command, r.code, r.out, r.err)
+		}
+	}
 }

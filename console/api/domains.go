@@ -47,7 +47,9 @@ type domain struct {
 
 type domainUsage struct {
 	UsedBytes         int64 `json:"used_bytes" doc:"The size of the mail of its accounts, as their quotas count it."`
-	AssignedBytes     int64 `json:"assigned_bytes" doc:"The sum of the quotas of its accounts, which total_quota_bytes limits."`
+	Accounts          int64 `json:"accounts" doc:"What max_accounts limits. With a plan, this and the next three fields include the domain's domain aliases."`
+	Aliases           int64 `json:"aliases" doc:"What max_aliases limits."`
+	AssignedBytes     int64 `json:"assigned_bytes" doc:"The sum of the accounts' quotas, which total_quota_bytes limits."`
 	UnlimitedAccounts int64 `json:"unlimited_accounts" doc:"The accounts that have no quota, and add nothing to assigned_bytes."`
 	Incomplete        bool  `json:"incomplete" doc:"A shard was unreachable, so used_bytes may be too low. Repeat the request later."`
 }

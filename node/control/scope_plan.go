@@ -1,8 +1,6 @@
 package control
 
 import (
-	"slices"
-
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/internal/naming"
@@ -16,8 +14,7 @@ func (d *scope) staysUnderPlan(name string) error {
 		return err
 	}
 	dir := d.s.cfg.Directory
-	hasPlan := func(domain string) bool { return directory.Hosting{Directory: dir}.Plan(domain).IsSet() }
-	if slices.ContainsFunc(d.aliasChain(dir.AliasOf(addr.Domain)), hasPlan) {
+	if (directory.Hosting{Directory: dir}).HasPlan(dir.AliasOf(addr.Domain)) {
 		return covey.Errorf(covey.Denied, "%w", covey.Bound("only an operator can change a domain alias that falls under a plan"))
 	}
 	return nil

@@ -22,6 +22,8 @@ type DomainQuery struct {
 	After string `json:"after,omitempty"` // last name of the previous page
 	Limit int    `json:"limit,omitempty"` // domains to describe
 	Usage bool   `json:"usage,omitempty"` // also measure their storage, which reads all their accounts
+
+	HostedUsage bool `json:"-"` // Usage for those that have a plan or a state; for callers in the node's process
 }
 
 // A DomainPage is the result of a DomainQuery, sorted by name.

@@ -10,6 +10,7 @@ import (
 )
 
 // A DomainSummary describes a domain's state and plan, in the same words for the covey command and the console.
+// The methods that return a text need Usage.
 type DomainSummary struct{ admin.Domain }
 
 // Hosted reports whether an operator has given the domain a plan or a state. Other domains do not show these options.
@@ -25,15 +26,15 @@ func (d DomainSummary) Suspended() bool { return d.has(option.Suspended) }
 
 // AccountsText returns a text such as "7 of 10 accounts", or "7 accounts" if there is no limit.
 func (d DomainSummary) AccountsText() string {
-	return d.count(d.Accounts, option.MaxAccounts, "account", "accounts")
+	return d.count(d.Usage.Accounts, option.MaxAccounts, "account", "accounts")
 }
 
 // AliasesText is like AccountsText, for aliases.
 func (d DomainSummary) AliasesText() string {
-	return d.count(d.Aliases, option.MaxAliases, "alias", "aliases")
+	return d.count(d.Usage.Aliases, option.MaxAliases, "alias", "aliases")
 }
 
-// UsedText returns a text such as "3.0 GiB used". It needs Usage.
+// UsedText returns a text such as "3.0 GiB used".
 func (d DomainSummary) UsedText() string {
 	used := bytesize.Format(d.Usage.UsedBytes) + " used"
 	if d.Usage.Incomplete {
@@ -42,7 +43,7 @@ func (d DomainSummary) UsedText() string {
 	return used
 }
 
-// AssignedText returns a text such as "35 GiB of 50 GiB assigned". It needs Usage.
+// AssignedText returns a text such as "35 GiB of 50 GiB assigned".
 func (d DomainSummary) AssignedText() string {
 	text := bytesize.Format(d.Usage.AssignedBytes)
 	if total, ok := d.Limit(option.TotalQuota); ok {
@@ -65,11 +66,11 @@ func (d DomainSummary) has(name string) bool {
 	return ok
 }
 
-func (d DomainSummary) count(n int, limit, one, many string) string {
+func (d DomainSummary) count(n int64, limit, one, many string) string {
 	if allowed, ok := d.Limit(limit); ok {
 		return fmt.Sprintf("%d of %d %s", n, allowed, noun(allowed, one, many))
 	}
-	return fmt.Sprintf("%d %s", n, noun(int64(n), one, many))
+	return fmt.Sprintf("%d %s", n, noun(n, one, many))
 }
 
 func noun(n int64, one, many string) string {

@@ -2,9 +2,12 @@ package domains
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/settings"
+	"github.com/covey-mail/covey/internal/notice"
+	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -26,7 +29,15 @@ func (s *Service) SetOptions(ctx context.Context, r admin.DomainRequest) error {
 	if err != nil || len(changes) == 0 {
 		return err
 	}
-	return directory.Options{Directory: s.cfg.Directory}.ChangeDomain(ctx, r.Domain, changes)
+	err = directory.Options{Directory: s.cfg.Directory}.ChangeDomain(ctx, r.Domain, changes)
+	if err == nil && changes[option.TotalQuota] != "" {
+		u, _ := directory.Hosting{Directory: s.cfg.Directory}.Usage(r.Domain) // only for the notice
+		if u.UnlimitedAccounts > 0 {
+			notice.Add(ctx, fmt.Sprintf("the total quota does not limit accounts without a quota, of which %s has %d; give them one with `covey user set --quota`",
+				r.Domain, u.UnlimitedAccounts))
+		}
+	}
+	return err
 }
 
 // addOptions fills in the options of described domains.

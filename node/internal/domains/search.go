@@ -7,6 +7,8 @@ import (
 
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/settings"
+	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
 )
 
@@ -28,10 +30,16 @@ func (s *Service) Search(ctx context.Context, q ops.DomainQuery) (ops.DomainPage
 		}
 	}
 	s.addOptions(page.Domains)
-	if !q.Usage {
+	var measured []*admin.Domain
+	for i, d := range page.Domains {
+		if q.Usage || q.HostedUsage && (settings.DomainSummary{Domain: d}).Hosted() {
+			measured = append(measured, &page.Domains[i])
+		}
+	}
+	if measured == nil {
 		return page, nil
 	}
-	return page, s.cfg.Measure(ctx, page.Domains)
+	return page, s.cfg.Measure(ctx, measured)
 }
 
 func (s *Service) matching(q ops.DomainQuery) (matches []string) {

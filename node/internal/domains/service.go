@@ -18,7 +18,7 @@ type Config struct {
 
 	DNS *dnscheck.Checker
 
-	Measure func(context.Context, []admin.Domain) error // sets their Usage
+	Measure func(context.Context, []*admin.Domain) error // sets their Usage
 
 	SeesInternals func(context.Context) bool // whether a response may name nodes and internal errors
 }

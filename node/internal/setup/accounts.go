@@ -69,16 +69,14 @@ func (p *plan) planAccount(ctx context.Context, want setupfile.Account) {
 
 func (p *plan) planNewAccount(ctx context.Context, a *account) {
 	line := a.Address.Line
-	if err := naming.RejectNewPattern(ctx, p.Directory, a.addr); err != nil {
-		p.problems.Add(line, "%v", err)
-	}
+	p.report(line, naming.RejectNewPattern(ctx, p.Directory, a.addr))
 	if _, err := p.Directory.Alias(a.addr); err == nil {
 		p.problems.Add(line, "%s is an alias, so it cannot be an account; if the account was renamed, write its new address here", a.addr)
 	}
 	if err := p.checkPolicy(a); err != nil {
 		p.problems.Add(a.Secret.Line, "password_file: %v", err)
 	}
-	p.report(line, p.limits.AddAccount(a.addr.Domain, p.quotaOf(a)))
+	p.report(line, p.limits.PutAccount(a.addr, p.quotaOf(a)))
 	var notes []string
 	if !a.Secret.IsSet() {
 		notes = append(notes, "no password")
@@ -127,7 +125,7 @@ func (p *plan) planAccountOptions(a *account) {
 			return
 		}
 		if request.Quota != nil {
-			p.report(line, p.limits.SetQuota(a.current.Account, *request.Quota))
+			p.report(line, p.limits.PutAccount(a.current.Address, *request.Quota))
 		}
 		request.Address = a.addr.String()
 		addStep(p, a.change(setupfile.Set, line, detail), ops.UserSet, request)

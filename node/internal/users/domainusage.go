@@ -27,17 +27,11 @@ type Meter struct {
 
 // Measure sets the Usage of each domain. It reads all their accounts, one batch at a time, and small
 // domains share a batch.
-func (m Meter) Measure(ctx context.Context, domains []admin.Domain) error {
-	dir := m.Users.cfg.Directory
+func (m Meter) Measure(ctx context.Context, domains []*admin.Domain) error {
 	r := measurement{Meter: m, unreachable: make(map[covey.ShardID]bool)}
 	r.catchUp(ctx, covey.DirectoryShard)
-	size := pagesize.Of(maxUsageAccounts)
-	for i, d := range domains {
-		total := &domainTotal{name: d.Name, version: directory.DomainIndex{Directory: dir}.Version(d.Name)}
-		total.AssignedBytes, total.UnlimitedAccounts = directory.Hosting{Directory: dir}.Assigned(d.Name)
-		total.Incomplete = r.unreachable[covey.DirectoryShard]
-		domains[i].Usage = &total.DomainUsage
-		if err := r.addDomain(ctx, total, size); err != nil {
+	for _, d := range domains {
+		if err := r.addDomain(ctx, d); err != nil {
 			return err
 		}
 	}
@@ -62,12 +56,24 @@ type meteredAccount struct {
 	total *domainTotal
 }
 
-// addDomain adds a domain's accounts to the batch, and flushes it whenever it has the given size.
-func (r *measurement) addDomain(ctx context.Context, total *domainTotal, size int) error {
-	page := directory.Page{Domain: total.name}
+// addDomain adds a domain's accounts to the batch, and flushes it whenever it is full.
+func (r *measurement) addDomain(ctx context.Context, d *admin.Domain) error {
+	dir := r.Users.cfg.Directory
+	total := &domainTotal{name: d.Name, version: directory.DomainIndex{Directory: dir}.Version(d.Name)}
+	u, err := directory.Hosting{Directory: dir}.Usage(d.Name)
+	if err != nil {
+		return err
+	}
+	total.DomainUsage = admin.DomainUsage{
+		Accounts: u.Accounts, Aliases: u.Aliases, AssignedBytes: u.AssignedBytes, UnlimitedAccounts: u.UnlimitedAccounts,
+		Incomplete: r.unreachable[covey.DirectoryShard],
+	}
+	d.Usage = &total.DomainUsage
+	size := pagesize.Of(maxUsageAccounts)
+	page := directory.Page{Domain: d.Name}
 	for {
 		page.Limit = size - len(r.batch)
-		accounts, err := r.Users.cfg.Directory.Accounts(page)
+		accounts, err := dir.Accounts(page)
 		if err != nil && !errors.Is(err, covey.NotFound) { // otherwise the domain has just been removed
 			return err
 		}
@@ -158,9 +164,8 @@ func (r *measurement) currentShard(ctx context.Context, a meteredAccount) covey.
 	if (directory.DomainIndex{Directory: dir}).Version(a.total.name) == a.total.version {
 		return a.Shard
 	}
-	current, err := dir.ByID(ctx, a.ID)
-	if err != nil {
-		return a.Shard
+	if current, err := dir.ByID(ctx, a.ID); err == nil {
+		return current.Shard
 	}
-	return current.Shard
+	return a.Shard
 }

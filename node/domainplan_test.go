@@ -90,6 +90,8 @@ func TestBillingSystemNeedsOneRequestPerTask(t *testing.T) {
 	const usage = `"usage":{"used_bytes":0,"accounts":1,"aliases":0,"assigned_bytes":7000,"unlimited_accounts":0,"incomplete":false}`
 	r.request(http.MethodGet, "/domains/c.example", "").expect(200, plan, usage)
 	r.request(http.MethodGet, "/domains/c.example?usage=false", "").expect(200, `!"usage"`)
+	r.request(http.MethodGet, "/domains/example.org", "").expect(200, `!"usage"`)
+	r.request(http.MethodGet, "/domains/example.org?usage=true", "").expect(200, `"used_bytes"`)
 	r.request(http.MethodGet, "/domains?usage=true&limit=1", "").expect(200, usage, "next_cursor", "!d.example")
 	r.request(http.MethodGet, "/domains", "").expect(200, `!"usage"`)
 	r.apis[admin.DomainAdmin].get("/api/v1/domains?usage=true").expect(200, `"usage"`, "!c.example")

@@ -39,7 +39,7 @@ type domain struct {
 	Language         string `json:"language" doc:"The language of notices to users who have not chosen one."`
 	Colleagues       bool   `json:"colleagues" doc:"Whether its users see each other's addresses and busy times, and have each other's invitations filed at once."`
 
-	Usage *domainUsage `json:"usage,omitempty" doc:"Present if the usage parameter is true."`
+	Usage *domainUsage `json:"usage,omitempty" doc:"See the usage parameter."`
 
 	Inherited map[string]inheritedOption `json:"inherited,omitempty" doc:"The values that apply instead of the options that it has not set itself."`
 	options   admin.Options
@@ -90,26 +90,35 @@ func (s *Server) listDomains(ctx context.Context, in *listDomainsInput) (*respon
 
 type getDomainInput struct {
 	Domain string `path:"domain"`
-	Usage  bool   `query:"usage" default:"true" doc:"Measure the domain's storage, which reads all its accounts."`
+	Usage  string `query:"usage" enum:"true,false" doc:"Measure the domain's storage, which reads all its accounts. By default, only if it has a plan, or is pending or suspended."`
 }
 
-func (s *Server) findDomain(ctx context.Context, in getDomainInput) (domain, error) {
-	name := s.cfg.Control.DomainName(in.Domain)
-	found, err := call(ctx, s, ops.DomainSearch, ops.DomainQuery{Only: []string{name}, Limit: 1, Usage: in.Usage})
+func (s *Server) lookUpDomain(ctx context.Context, name string, usage bool) (admin.Domain, error) {
+	name = s.cfg.Control.DomainName(name)
+	found, err := call(ctx, s, ops.DomainSearch, ops.DomainQuery{Only: []string{name}, Limit: 1, Usage: usage})
 	if err != nil {
-		return domain{}, err
+		return admin.Domain{}, err
 	}
 	if len(found.Domains) > 0 {
-		return domainOf(found.Domains[0]), nil
+		return found.Domains[0], nil
 	}
 	if control.CallerOf(ctx).Role == admin.DomainAdmin {
-		return domain{}, fail(covey.Denied, "you can manage only your own domains")
+		return admin.Domain{}, fail(covey.Denied, "you can manage only your own domains")
 	}
-	return domain{}, covey.Errorf(covey.NotFound, "unknown domain %.300q", name)
+	return admin.Domain{}, covey.Errorf(covey.NotFound, "unknown domain %.300q", name)
+}
+
+func (s *Server) findDomain(ctx context.Context, name string) (domain, error) {
+	d, err := s.lookUpDomain(ctx, name, false)
+	return domainOf(d), err
 }
 
 func (s *Server) getDomain(ctx context.Context, in *getDomainInput) (*response[domain], error) {
-	return respond(s.findDomain(ctx, *in))
+	d, err := s.lookUpDomain(ctx, in.Domain, in.Usage == "true")
+	if err == nil && in.Usage == "" && (settings.DomainSummary{Domain: d}).Hosted() {
+		d, err = s.lookUpDomain(ctx, in.Domain, true)
+	}
+	return respond(domainOf(d), err)
 }
 
 type newDomain struct {
@@ -141,7 +150,7 @@ func (s *Server) createDomain(ctx context.Context, in *struct{ Body newDomain })
 	if err != nil {
 		return nil, err
 	}
-	d, err := s.findDomain(ctx, getDomainInput{Domain: in.Body.Name})
+	d, err := s.findDomain(ctx, in.Body.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +227,7 @@ func (s *Server) updateDomain(ctx context.Context, in *updateDomainInput) (*resp
 			return nil, err
 		}
 	}
-	return respond(s.findDomain(ctx, getDomainInput{Domain: in.Domain}))
+	return respond(s.findDomain(ctx, in.Domain))
 }
 
 type dnsRecord struct {

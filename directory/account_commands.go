@@ -276,9 +276,9 @@ func readSetAccount(r *wire.Reader) SetAccount {
 	return SetAccount{Address: readAddress(r), Quota: readOptional(r, readQuota), Disabled: readOptional(r, (*wire.Reader).Bool)}
 }
 
-func (c SetAccount) apply(s *State) (any, error) { return setAccountAt{SetAccount: c}.apply(s) }
+func (c SetAccount) apply(s *State) (any, error) { return SetAccountAt{SetAccount: c}.apply(s) }
 
-func (c setAccountAt) apply(s *State) (any, error) {
+func (c SetAccountAt) apply(s *State) (any, error) {
 	current, err := s.read(c.Address)
 	if err != nil {
 		return nil, err

@@ -141,7 +141,7 @@ func (s *Service) SetAccount(ctx context.Context, addr covey.Address, quota *int
 	}
 	c := SetAccount{Address: speller{s.state}.accountToChange(addr), Quota: quota, Disabled: disabled}
 	if quota != nil && feature.Plans.On(s.Level()) {
-		return s.submit(ctx, setAccountAt{c, s.now()})
+		return s.submit(ctx, SetAccountAt{c, s.now()})
 	}
 	return s.submit(ctx, c)
 }

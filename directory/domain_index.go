@@ -77,6 +77,7 @@ type domainSummary struct {
 	accounts, aliases int64
 	twoFactor         []string // the domains with that setting, sorted
 	trashExpiries     int      // the number of domains with that option
+	restricted        int      // the number of domains for which isRestricted is true
 }
 
 // update records a change of one domain. The zero domain stands for one that does not exist.
@@ -84,6 +85,12 @@ func (g *domainSummary) update(name string, before, after domain) {
 	g.accounts += after.accounts - before.accounts
 	g.aliases += after.aliases - before.aliases
 	g.trashExpiries += after.trashExpiries() - before.trashExpiries()
+	if before.isRestricted() {
+		g.restricted--
+	}
+	if after.isRestricted() {
+		g.restricted++
+	}
 	switch i, listed := slices.BinarySearch(g.twoFactor, name); {
 	case after.settings.TwoFactor && !listed:
 		g.twoFactor = slices.Insert(g.twoFactor, i, name)

@@ -84,16 +84,16 @@ func (st formerQuotaStore) record(a Account, quota int64, now time.Time) error {
 	return err
 }
 
-// setAccountAt is a SetAccount with the time that a formerQuota needs.
-type setAccountAt struct {
+// SetAccountAt is a SetAccount with a time, from which a lowered quota keeps limiting deleted mail.
+type SetAccountAt struct {
 	SetAccount
 	Time time.Time
 }
 
-func (setAccountAt) format() commandFormat { return commandFormat{version23, typeSetAccount} }
+func (SetAccountAt) format() commandFormat { return commandFormat{version23, typeSetAccount} }
 
-func (c setAccountAt) encode(b []byte) []byte { return appendTime(c.SetAccount.encode(b), c.Time) }
+func (c SetAccountAt) encode(b []byte) []byte { return appendTime(c.SetAccount.encode(b), c.Time) }
 
-func readSetAccountAt(r *wire.Reader) setAccountAt {
-	return setAccountAt{readSetAccount(r), readTime(r)}
+func readSetAccountAt(r *wire.Reader) SetAccountAt {
+	return SetAccountAt{readSetAccount(r), readTime(r)}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 func quotaSamples() []Command {
-	return []Command{setAccountAt{SetAccount{Address: at("alice"), Quota: ptr[int64](50), Disabled: ptr(true)}, testTime}}
+	return []Command{SetAccountAt{SetAccount{Address: at("alice"), Quota: ptr[int64](50), Disabled: ptr(true)}, testTime}}
 }
 
 func TestLoweredQuotaKeepsLimitingDeletedMail(t *testing.T) {

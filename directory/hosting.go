@@ -58,6 +58,20 @@ func (d domain) pending() bool { return d.options[option.Pending].Text == option
 
 func (d domain) suspended() bool { return d.options[option.Suspended].Text == option.On }
 
+// isRestricted reports whether a domain has a plan, or has ever been suspended.
+func (d domain) isRestricted() bool {
+	return len(d.options) > 0 && (d.suspended() || d.options[option.SuspensionLifted].Text != "" || d.plan().IsSet())
+}
+
+// hasRestricted reports whether isRestricted is true for any domain. Otherwise, checks on the mail path
+// need not look up accounts.
+func (h Hosting) hasRestricted() bool {
+	s := h.Directory.state
+	s.viewMu.Lock()
+	defer s.viewMu.Unlock()
+	return s.summary.restricted > 0
+}
+
 func (d domain) plan() Plan {
 	return Plan{
 		MaxAccounts:      d.number(option.MaxAccounts, -1),

@@ -26,7 +26,7 @@ func (h Hosting) SameDomain(a, b string) bool {
 
 // HasPlan reports whether a domain has a plan, or is an alias for a domain that has one.
 func (h Hosting) HasPlan(name string) bool {
-	return slices.ContainsFunc(h.aliasChain(name), func(name string) bool { return h.Plan(name).IsSet() })
+	return h.hasRestricted() && slices.ContainsFunc(h.aliasChain(name), func(name string) bool { return h.Plan(name).IsSet() })
 }
 
 // HourlyLimit returns the Plan.HourlyRecipients that applies to a domain's mail, or 0, and the domain
@@ -42,6 +42,9 @@ func (h Hosting) HourlyLimit(name string) (domain string, limit int) {
 
 // OtherCustomer reports whether two accounts are in different domains, one or both of which have a plan.
 func (h Hosting) OtherCustomer(a, b covey.AccountID) bool {
+	if !h.hasRestricted() {
+		return false
+	}
 	first, _ := h.Directory.state.byID(a) // after an error, nothing is known about the account
 	second, _ := h.Directory.state.byID(b)
 	if first == nil || second == nil || h.SameDomain(first.Address.Domain, second.Address.Domain) {

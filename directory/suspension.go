@@ -25,6 +25,9 @@ type Suspension struct {
 // Suspension returns the suspension of a domain and of the current domains of some accounts. A domain
 // alias shares the suspension of the domain that it stands for. Unknown domains and accounts have none.
 func (h Hosting) Suspension(domain string, accounts ...covey.AccountID) (s Suspension) {
+	if !h.hasRestricted() {
+		return s
+	}
 	h.addSuspension(&s, domain)
 	for _, id := range accounts {
 		if id == 0 {

@@ -250,6 +250,7 @@ func TestWhoLiftsALoginBlock(t *testing.T) {
 	call(t, f.n, ops.UserSecure, admin.SecureRequest{Address: aliceAddr})
 	block()
 	adminDenied(f, ops.UserUnblock, unblock)
+	adminDenied(f, ops.UserSecure, admin.SecureRequest{Address: aliceAddr}) // it would lift the block too
 	call(t, f.n, ops.UserUnblock, unblock)
 	block()
 	f.setPlan(option.MaxAccounts, "unlimited")

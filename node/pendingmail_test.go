@@ -125,9 +125,13 @@ func (s *signup) send(service, client, from, to string) int {
 		lines = append(lines, "AUTH PLAIN "+base64.StdEncoding.EncodeToString([]byte("\x00"+aliceAddr+"\x00secret")))
 	}
 	from, params, _ := strings.Cut(from, " ")
+	author := cmp.Or(from, "mailer-daemon@unknown.example")
+	if params == "AUTHOR" { // a message from a list, whose author is not the sender
+		author, params = "member@unknown.example", ""
+	}
 	s.sent++
 	text := fmt.Sprintf("From: <%s>\nTo: <%s>\nDate: %s\nMessage-ID: <%d@client.example.net>\nSubject: Hello\n\nHello\n.",
-		cmp.Or(from, "mailer-daemon@unknown.example"), to, time.Now().Format(time.RFC1123Z), s.sent)
+		author, to, time.Now().Format(time.RFC1123Z), s.sent)
 	for _, line := range append(lines, strings.TrimSpace("MAIL FROM:<"+from+"> "+params), "RCPT TO:<"+to+">", "DATA", text) {
 		if code := c.code(line); code >= 400 {
 			return code

@@ -22,6 +22,8 @@ func TestForgedSenderInAPendingDomainIsRejected(t *testing.T) {
 		want               int
 	}{
 		{"its own server", signupStranger, signupCEO, 250},
+		{"its own server, for another author", signupStranger, signupCEO + " AUTHOR", 250},
+		{"another server, for another author", signupStranger, "ceo@forged.test AUTHOR", 550},
 		{"another server", signupStranger, "ceo@forged.test", 550},
 		{"a trusted network, which is not checked", signupTrusted, signupCEO, 550},
 	} {
@@ -29,8 +31,8 @@ func TestForgedSenderInAPendingDomainIsRejected(t *testing.T) {
 			t.Errorf("%s: got %d, want %d", tc.name, got, tc.want)
 		}
 	}
-	if got := messages(t, s.n); got != 1 {
-		t.Errorf("alice has %d messages, want 1", got)
+	if got := messages(t, s.n); got != 2 {
+		t.Errorf("alice has %d messages, want 2", got)
 	}
 }
 

@@ -29,6 +29,8 @@ func (s *session) checkPendingSender(v *inbound.Verdict) error {
 	switch {
 	case !s.tx.spoofed || s.c.srv.cfg.Strangers != RefuseStrangers, v.Authenticated && s.c.srv.isPending(v.DMARC.Domain):
 		return nil
+	case v.SenderVerified && !s.tx.localAuthor: // such as a list, whose envelope sender is in the pending domain
+		return nil
 	case v.SPF.Result == inbound.TempError || v.DMARC.Result == inbound.TempError:
 		return covey.Errorf(covey.Unavailable, "cannot verify the sender: DNS lookup failed")
 	}

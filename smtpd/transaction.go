@@ -40,6 +40,8 @@ type transaction struct {
 	// each to its entry in rcpts. A recipient given twice gets two replies but one copy.
 	rcptNames []string
 	rcptIndex []int
+
+	localAuthor bool // spoofed because of the From field, whatever the envelope sender is
 }
 
 // begin starts a transaction and returns the reply to MAIL.
@@ -324,7 +326,8 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 		if err != nil {
 			return delivery.Receipt{}, err
 		}
-		s.tx.spoofed = s.tx.spoofed || s.checksSpoofing() && fromLocal(raw, s.c.srv.cfg.Local)
+		s.tx.localAuthor = s.checksSpoofing() && fromLocal(raw, s.c.srv.cfg.Local)
+		s.tx.spoofed = s.tx.spoofed || s.tx.localAuthor
 		if s.tx.route != nil {
 			s.checkRelayed(raw)
 		}

@@ -38,7 +38,7 @@ func ownTrace(ctx context.Context, d *scope, r admin.TraceRequest, op Operation[
 			if d.ownsAddress(to.Address) {
 				return !d.ownedAt(to.Address, e.Time)
 			}
-			return !sent || d.foreign(to.Address) && !d.isPendingElsewhere(to.Address)
+			return !sent || d.foreign(to.Address) && !d.wasPendingElsewhere(to.Address, e.Time)
 		})
 		if len(e.To) == 0 && (had > 0 || !sent) {
 			continue

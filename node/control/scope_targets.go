@@ -2,6 +2,7 @@ package control
 
 import (
 	"slices"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
@@ -15,6 +16,13 @@ import (
 func (d *scope) isPendingElsewhere(address string) bool {
 	local, domain, _ := naming.CutAddress(address)
 	return local != "" && !d.owns(domain) && directory.Hosting{Directory: d.s.cfg.Directory}.Pending(domain)
+}
+
+// wasPendingElsewhere is like isPendingElsewhere, but also requires that the domain was pending at a time.
+// Before that, it may have been another customer's active domain.
+func (d *scope) wasPendingElsewhere(address string, at time.Time) bool {
+	since, _ := directory.Hosting{Directory: d.s.cfg.Directory}.PendingSince(naming.DomainOf(address))
+	return d.isPendingElsewhere(address) && !at.Before(since)
 }
 
 // foreignIn is like foreign, for the existing targets of an alias or of an account's forwarding.

@@ -128,7 +128,7 @@ func (r *removal) searchQueues(ctx context.Context) error {
 func (r *removal) leaveQueued(ctx context.Context) {
 	name := r.domains[0].Name
 	notice.Add(ctx, "any mail from or for "+name+" stays queued, but the domain's DKIM keys no longer sign it, and bounces go to the domain's MX")
-	if !(directory.Hosting{Directory: r.Directory}).Suspended(name) {
+	if !(directory.Hosting{Directory: r.Directory}).Suspension(name).Active {
 		return
 	}
 	hold := r.sent()

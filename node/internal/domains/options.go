@@ -29,15 +29,30 @@ func (s *Service) SetOptions(ctx context.Context, r admin.DomainRequest) error {
 	if err != nil || len(changes) == 0 {
 		return err
 	}
-	err = directory.Options{Directory: s.cfg.Directory}.ChangeDomain(ctx, r.Domain, changes)
-	if err == nil && changes[option.TotalQuota] != "" {
-		u, _ := directory.Hosting{Directory: s.cfg.Directory}.Usage(r.Domain) // only for the notice
-		if u.UnlimitedAccounts > 0 {
+	if err := (directory.Options{Directory: s.cfg.Directory}).ChangeDomain(ctx, r.Domain, changes); err != nil {
+		return err
+	}
+	s.noteExceptions(ctx, r.Domain, changes)
+	return nil
+}
+
+// noteExceptions adds notices about what the changed options do not cover.
+func (s *Service) noteExceptions(ctx context.Context, domain string, changes map[string]string) {
+	hosting := directory.Hosting{Directory: s.cfg.Directory}
+	if changes[option.TotalQuota] != "" {
+		if u, err := hosting.Usage(domain); err == nil && u.UnlimitedAccounts > 0 {
 			notice.Add(ctx, fmt.Sprintf("the total quota does not limit accounts without a quota, of which %s has %d; give them one with `covey user set --quota`",
-				r.Domain, u.UnlimitedAccounts))
+				domain, u.UnlimitedAccounts))
 		}
 	}
-	return err
+	if changes[option.Pending] != option.On {
+		return
+	}
+	for _, alias := range s.cfg.Directory.DomainAliases(domain) {
+		if !hosting.Pending(alias) {
+			notice.Add(ctx, fmt.Sprintf("mail for the domain alias %s is still delivered here; if it leaves too, run `covey domain set %[1]s --pending=on`", alias))
+		}
+	}
 }
 
 // addOptions fills in the options of described domains.

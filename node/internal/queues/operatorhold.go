@@ -60,7 +60,7 @@ func (s *Service) dropOperatorHolds(ctx context.Context, r *admin.OutgoingReques
 			switch {
 			case slices.ContainsFunc(origins, directory.HoldOrigin.IsOperator):
 				return true
-			case !rcpt.Held, rcpt.Reply == fixedtext.HeldByDomainAdmin:
+			case !rcpt.Held, rcpt.Suspended(), rcpt.Reply == fixedtext.HeldByDomainAdmin:
 				return false
 			case rcpt.Reply == fixedtext.AccountHeld: // the record of a removed account's hold can be lost
 				return len(origins) == 0

@@ -169,7 +169,7 @@ func commandSubject(cmd directory.Command) string {
 		return "aliases"
 	case directory.AddDomain, directory.AddDomainWithOptions, directory.RemoveDomain:
 		return "domains"
-	case directory.SetAccount, directory.RenameAccount, directory.RemoveAccount, directory.RetainAccount, directory.PurgeAccount:
+	case directory.SetAccount, directory.SetAccountAt, directory.RenameAccount, directory.RemoveAccount, directory.RetainAccount, directory.PurgeAccount:
 		return "accounts"
 	case directory.SetRole, directory.SetShare, directory.RemoveShare, directory.RemoveToken:
 		return "access rights"

@@ -112,6 +112,17 @@ func (s *Service) BlockOf(id covey.AccountID) admin.LoginBlock {
 	return ""
 }
 
+// checkMayUnblock returns Denied if an account has an operator's block, which the admin of a domain with a
+// plan may not lift. A block does not record who set it, but the hold that Secure places with it does.
+func (s *Service) checkMayUnblock(ctx context.Context, c directory.Credentials) error {
+	hold := s.dir.SendHold(c.ID)
+	imposed := c.Blocked() && hold.Active() && hold.By.IsOperator() && directory.Hosting{Directory: s.dir}.HasPlan(c.Address.Domain)
+	if imposed && s.cfg.HoldOrigin(ctx) == directory.HeldByDomainAdmin {
+		return covey.Errorf(covey.Denied, "%w", covey.Bound("an operator has put this account on hold, so only an operator can unblock it"))
+	}
+	return nil
+}
+
 // Unblock lets an account log in again after its password has been changed in SQL or LDAP. It does nothing
 // if the account is not blocked.
 func (s *Service) Unblock(ctx context.Context, r admin.UnblockRequest) (res admin.Unblocked, err error) {
@@ -119,15 +130,12 @@ func (s *Service) Unblock(ctx context.Context, r admin.UnblockRequest) (res admi
 	if err != nil {
 		return res, err
 	}
-	hold := s.dir.SendHold(c.ID)
-	res = admin.Unblocked{WasBlocked: c.Blocked(), OnHold: hold.Active()}
+	res = admin.Unblocked{WasBlocked: c.Blocked(), OnHold: s.dir.SendHold(c.ID).Active()}
 	if !res.WasBlocked {
 		return res, nil
 	}
-	// A block does not record who set it, but the hold that Secure places with it does.
-	imposed := hold.Active() && hold.By.IsOperator() && directory.Hosting{Directory: s.dir}.HasPlan(c.Address.Domain)
-	if imposed && s.cfg.HoldOrigin(ctx) == directory.HeldByDomainAdmin {
-		return res, covey.Errorf(covey.Denied, "%w", covey.Bound("an operator has put this account on hold, so only an operator can unblock it"))
+	if err := s.checkMayUnblock(ctx, c); err != nil {
+		return res, err
 	}
 	if s.BlockOf(c.ID) == admin.BlockedIncomplete && !r.Force {
 		return res, covey.Errorf(covey.Conflict, "account %s is not completely secured, so secure it again first; or add --force", c.Address)

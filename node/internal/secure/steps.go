@@ -55,6 +55,9 @@ func (s *Service) Secure(ctx context.Context, req admin.SecureRequest) (admin.Se
 	if err != nil {
 		return admin.Secured{}, err
 	}
+	if err := s.checkMayUnblock(ctx, c); err != nil { // the last step would lift the block
+		return admin.Secured{}, err
+	}
 	r, blockBefore := &run{Service: s, account: c.Account, req: req}, s.BlockOf(c.ID)
 	r.do(ctx, "block logins", r.block)
 	r.skip = r.err != nil // the thief could undo whatever follows

@@ -28,7 +28,7 @@ func (s *Service) CheckReturn(ctx context.Context, r Return) error {
 	}
 	sameDomain := dir.DomainName(r.To.Domain) == dir.DomainName(r.From.Domain)
 	sameAddress := r.To.IsZero() || sameDomain && r.To.Key().Local == r.From.Key().Local
-	if sameAddress && !r.Confirmed && (directory.Hosting{Directory: dir}).Plan(r.From.Domain).IsSet() {
+	if sameAddress && !r.Confirmed && (directory.Hosting{Directory: dir}).HasPlan(r.From.Domain) {
 		return covey.Errorf(covey.Conflict, "%w. Confirm that you want it back, or copy its mail into another account; use --yes or --into ADDRESS",
 			ops.FormerOwnerError{Address: r.From.String()})
 	}

@@ -22,7 +22,7 @@ func (h domainRemovalHandler) remove() error {
 		effects = append(effects, "These domain aliases will be removed too: "+summarize(r.DomainAliases, 10)+".")
 	}
 	if r.Recoverable {
-		effects = append(effects, "The accounts can be recovered for the usual time, but aliases and DKIM keys cannot.")
+		effects = append(effects, "The accounts can be recovered for as long as deleted mail is kept, but aliases and DKIM keys cannot.")
 	} else {
 		effects = append(effects, "The accounts' mail, calendars and contacts will be deleted permanently.")
 	}

@@ -51,9 +51,9 @@ func (f *optionsForm) addFields(role admin.Role, mayChange bool) {
 }
 
 // save passes the edited options to set, after a confirmation if one of them has a warning.
-func (v optionsHandler) save(f optionsForm, back string, set func(map[string]string) error) error {
+func (v optionsHandler) save(f optionsForm, name, back string, set func(map[string]string) error) error {
 	texts := make(map[string]string)
-	c := confirmation{Title: "Change these options?", Button: "Change options", Cancel: back}
+	c := confirmation{Title: "Change these options of " + name + "?", Button: "Change options", Cancel: back}
 	warn := false
 	for _, field := range f.Fields {
 		text := cmp.Or(v.field(field.Name), field.Default)
@@ -88,7 +88,7 @@ func (v optionsHandler) saveDomain() error {
 	if err != nil {
 		return err
 	}
-	return v.save(v.domainForm(d), domainURL(d.Name), func(texts map[string]string) error {
+	return v.save(v.domainForm(d), d.Name, domainURL(d.Name), func(texts map[string]string) error {
 		_, err := call(v.request, ops.DomainSet, admin.DomainRequest{Domain: d.Name, Options: texts})
 		return err
 	})
@@ -99,7 +99,7 @@ func (v optionsHandler) saveAccount() error {
 	if err != nil {
 		return err
 	}
-	return v.save(v.accountForm(a), accountURL("show", a.Address), func(texts map[string]string) error {
+	return v.save(v.accountForm(a), a.Address, accountURL("show", a.Address), func(texts map[string]string) error {
 		_, err := call(v.request, ops.UserSet, admin.UserRequest{Address: a.Address, Options: texts})
 		return err
 	})

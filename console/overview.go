@@ -378,6 +378,8 @@ func domainsVerdict(s ops.DNSSummary) verdict {
 		return verdict{"warning", "The DNS records of " + plural(wrong, "domain") + " need fixing", "Until then, mail may not arrive or may be treated as spam."}
 	case unknown > 0:
 		return verdict{"warning", "The DNS records of " + plural(unknown, "domain") + " have not been verified", domainsScope}
+	case s.Pending > 0:
+		return verdict{"warning", "Waiting for the activation of " + plural(s.Pending, "domain"), "The domain's page shows which DNS records it still needs."}
 	}
 	return verdict{"good", "All required DNS records are correct", domainsScope}
 }

@@ -12,7 +12,9 @@ func TestConsoleSetsAndShowsTheBrand(t *testing.T) {
 	t.Parallel()
 	_, u := withConsole(t)
 	u.logIn("alice")
-	save := func(fields ...string) *consoleUser { return u.post("/settings", append(u.settingsForm(), fields...)...) }
+	save := func(fields ...string) *consoleUser {
+		return u.post("/settings", append(u.settingsForm(), fields...)...)
+	}
 	logo := brandtest.PNG(64, 32)
 	save("logo", "logo.png").expect(422, "must be a PNG file")
 	save("brand_name", "A&B", "logo", brand.DataURL(logo), "help_url", "mailto:help@example.net").expect(200, "Changes saved")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/node/admin"
@@ -30,7 +31,7 @@ func TestForcedRemovalHoldsTheMailThatASuspensionStopped(t *testing.T) {
 
 			call(t, f.n, ops.DomainRemoveAll, ops.DomainRemoval{Domain: removed, Force: true})
 			queue := leaving(t, f.n, admin.OutgoingRequest{})
-			if len(queue) != 1 || queue[0].Recipients[0].State != "held" || len(suspendedRecipients(t, f.n)) > 0 {
+			if len(queue) != 1 || queue[0].Recipients[0].State != "held" || queue[0].Recipients[0].Reply != fixedtext.HeldByOperator {
 				t.Errorf("the mail has no hold that outlasts the suspension: %+v", queue)
 			}
 		})
@@ -109,4 +110,33 @@ func TestPendingNamesTheDomainAliasesThatStayActive(t *testing.T) {
 	wantNamed(setPending("example.org"), true)
 	setPending("free.example")
 	wantNamed(setPending("example.org"), false)
+}
+
+func TestLikelyMistakesInASignUpGetNotices(t *testing.T) {
+	f := newPlannedDomain(t)
+	operator := f.as(admin.Operator)
+	var notices string
+	ctx := notice.With(operator, func(text string) { notices += text })
+	check := func(err error, want string) {
+		t.Helper()
+		if err != nil || !strings.Contains(notices, want) || (want == "") != (notices == "") {
+			t.Errorf("got %q, %v; want %q", notices, err, want)
+		}
+		notices = ""
+	}
+	plan := func(op ops.Op[admin.DomainRequest, admin.Done], total, standard string) error {
+		options := map[string]string{option.Pending: option.On, option.TotalQuota: total, option.DefaultQuota: standard}
+		_, err := control.Run(ctx, f.n.control, op, admin.DomainRequest{Domain: "new.example", Options: options})
+		return err
+	}
+	check(plan(ops.DomainAddWithOptions, "50", "5"), "forget a unit")
+	check(plan(ops.DomainSet, "1GiB", "100GiB"), "exceeds its total quota")
+	check(plan(ops.DomainSet, "50GiB", "5GiB"), "")
+	_, err := control.Run(ctx, f.n.control, ops.AliasAdd, admin.Alias{Address: "@free.example", Targets: []string{"@new.example"}})
+	check(err, "free.example is an alias for a pending domain")
+
+	summary := call(t, f.n, ops.SummarizeDNS, admin.DiagnoseRequest{Cached: true})
+	if summary.Pending != 1 {
+		t.Errorf("the DNS summary is %+v", summary)
+	}
 }

@@ -106,9 +106,9 @@ targets = ["one@example.org"]
 		return try(t, r.n, setupfile.Apply, setupfile.Request{Document: doc, DryRun: dryRun})
 	}
 	for plan, want := range map[string]string{
-		"":                                         "has 4 of 4 accounts",
-		"max_accounts = '5'":                       "has 5 of 5 accounts",
-		"max_accounts = '6'\nmax_aliases = '0'":    "has 0 of 0 aliases",
+		"":                                      "has 4 of 4 accounts",
+		"max_accounts = '5'":                    "has 5 of 5 accounts",
+		"max_accounts = '6'\nmax_aliases = '0'": "has 0 of 0 aliases",
 		"max_accounts = '6'\ntotal_quota = '3GiB'": "has assigned 2.0 GiB",
 	} {
 		for _, dryRun := range []bool{true, false} {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/node/admin"
@@ -133,6 +134,7 @@ func TestSuspensionDeniesExternalLogins(t *testing.T) {
 	}
 	setting := "url = \"sqlite:" + path + "\"\naccount = \"SELECT * FROM u WHERE :local IN ('known', 'new')\"\n"
 	call(t, n, ops.AccountsSet, admin.AccountsRequest{Setting: setting})
+	(&sqlSource{t: t, n: n}).await("known@example.org", directory.FromOutside)
 	dial(t, n, "imap").say("a1 LOGIN known@example.org secret", "a1 OK")
 
 	addProvider(t, n).SetUser(ssotest.Claims{"sub": "1", "email": aliceAddr, "email_verified": true})

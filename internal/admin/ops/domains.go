@@ -41,6 +41,8 @@ type DNSSummary struct {
 	Unchecked int `json:"unchecked"` // have no result
 	Stale     int `json:"stale"`     // have a result that is due to be checked again
 
+	Pending int `json:"pending,omitempty"` // are not activated, so wrong records do not count as problems
+
 	Wrong  DNSGroup `json:"wrong"`  // a required record needs fixing
 	Warned DNSGroup `json:"warned"` // have only warnings
 	Failed DNSGroup `json:"failed"` // could not be looked up

@@ -15,7 +15,7 @@ func (s Store) brandSettings() []Setting {
 		store: stored(b.Name, b.SetName),
 	}, {
 		Name: "logo", Label: "Logo", Group: group, Type: pngImage(), Feature: feature.Branding,
-		Help:  "PNG logo of up to 45 KiB, shown next to the name; empty for none. A square one of at least 192 pixels is also webmail's icon. The API and the set-up file take a data: URL.",
+		Help:  "PNG logo of up to 45 KiB, shown next to the name; make it empty to remove it. A square one of at least 192 pixels is also webmail's icon. The API and the set-up file take a data: URL.",
 		store: stored(b.Logo, b.SetLogo),
 	}, {
 		Name: "help_url", Label: "Help link", Group: group, Type: text("URL"), Feature: feature.Branding,

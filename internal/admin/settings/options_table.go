@@ -18,7 +18,7 @@ func DomainOptions() Table {
 	}, {
 		Name: option.Pending, Label: "Pending", Type: onOff(), Default: "off", Feature: feature.PendingDomains,
 		Help:         "Treat the domain as hosted elsewhere: mail from other domains follows its MX, and its accounts cannot send. They can log in and receive mail on port 25.",
-		Warning:      "Once the domain is no longer pending, it gets the mail of all other domains here, whatever its MX says. While it is pending, its accounts cannot send.",
+		Warning:      "Once the domain is no longer pending, it gets the mail of all other domains here, whatever its MX says, so activate it only when the DNS check says that it is ready. While it is pending, its accounts cannot send.",
 		OperatorOnly: true,
 	}, {
 		Name: option.Suspended, Label: "Suspended", Type: onOff(), Default: "off", Feature: feature.Suspension,

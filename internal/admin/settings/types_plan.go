@@ -22,7 +22,7 @@ func rateLimit() Type {
 	return newType(countLimit(), func(s string) (int64, error) {
 		n, err := parseCount(s)
 		if err == nil && n == 0 {
-			return 0, errors.New("0 is not a limit: use unlimited, or suspend the domain to stop its mail")
+			return 0, errors.New("0 is not a limit: use unlimited (-1 in the API), or suspend the domain to stop its mail")
 		}
 		return n, err
 	}, formatCount)

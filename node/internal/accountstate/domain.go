@@ -2,8 +2,10 @@ package accountstate
 
 import (
 	"context"
+	"strings"
 
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -41,5 +43,14 @@ func (s *Service) noteSuspendedOperators(ctx context.Context, request any) {
 		if a, err := s.cfg.Directory.ByID(ctx, entry.Account); err == nil && a.Address.Domain == domain {
 			note(ctx, a, "is an operator, and can no longer use the console; to undo this, run `covey domain set "+domain+" --suspended=off` on a node")
 		}
+	}
+}
+
+// noteActiveDomainAlias warns that a domain alias for a pending domain is not pending itself.
+func (s *Service) noteActiveDomainAlias(ctx context.Context, alias admin.Alias) {
+	domain, isCatchAll := strings.CutPrefix(alias.Address, "@")
+	if isCatchAll && s.hosting().Delivers(domain) && s.hosting().Pending(s.cfg.Directory.AliasOf(domain)) {
+		notice.Add(ctx, domain+" is an alias for a pending domain, but is active itself, so it gets other domains' mail whatever its MX says; "+
+			"an operator can run `covey domain set "+domain+" --pending=on`")
 	}
 }

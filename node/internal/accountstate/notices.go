@@ -16,6 +16,9 @@ import (
 // that stops something else from working.
 func (s *Service) NoteEffects(ctx context.Context, operation string, request any) {
 	s.noteSuspendedOperators(ctx, request)
+	if alias, ok := request.(admin.Alias); ok {
+		s.noteActiveDomainAlias(ctx, alias)
+	}
 	for _, sub := range subjectsOf(operation, request) {
 		if sub.effect == onlyNames {
 			continue

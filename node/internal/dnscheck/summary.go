@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/doctor"
@@ -22,6 +23,9 @@ func (c *Checker) Summary(ctx context.Context, r admin.DiagnoseRequest) (s ops.D
 	now := time.Now()
 	for _, name := range domains {
 		addReport(&s, c.report(name), now)
+		if (directory.Hosting{Directory: c.cfg.Directory}).Pending(name) {
+			s.Pending++
+		}
 	}
 	return s
 }

@@ -17,7 +17,11 @@ func (s *Service) AddWithOptions(ctx context.Context, r admin.DomainRequest) err
 	if err != nil {
 		return err
 	}
-	return directory.Options{Directory: s.cfg.Directory}.AddDomain(ctx, r.Domain, texts)
+	if err := (directory.Options{Directory: s.cfg.Directory}).AddDomain(ctx, r.Domain, texts); err != nil {
+		return err
+	}
+	s.noteUnusablePlan(ctx, r.Domain, texts)
+	return nil
 }
 
 // SetOptions changes all the options in a request, or none of them.
@@ -32,8 +36,25 @@ func (s *Service) SetOptions(ctx context.Context, r admin.DomainRequest) error {
 	if err := (directory.Options{Directory: s.cfg.Directory}).ChangeDomain(ctx, r.Domain, changes); err != nil {
 		return err
 	}
+	s.noteUnusablePlan(ctx, r.Domain, changes)
 	s.noteExceptions(ctx, r.Domain, changes)
 	return nil
+}
+
+// noteUnusablePlan adds a notice if the changed quotas of a plan are probably a mistake.
+func (s *Service) noteUnusablePlan(ctx context.Context, domain string, changes map[string]string) {
+	const minQuota = 1 << 20
+	if changes[option.TotalQuota] == "" && changes[option.DefaultQuota] == "" {
+		return
+	}
+	plan := directory.Hosting{Directory: s.cfg.Directory}.Plan(domain)
+	isTiny := func(quota int64) bool { return quota > 0 && quota < minQuota }
+	switch {
+	case isTiny(plan.TotalQuota) || isTiny(plan.DefaultQuota):
+		notice.Add(ctx, "a quota in the plan of "+domain+" is too small for most mail: did you forget a unit, as in 500M or 2G?")
+	case plan.TotalQuota > 0 && plan.DefaultQuota > plan.TotalQuota:
+		notice.Add(ctx, "the default quota of "+domain+" exceeds its total quota, so each new account needs a smaller quota")
+	}
 }
 
 // noteExceptions adds notices about what the changed options do not cover.

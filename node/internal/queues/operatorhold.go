@@ -32,10 +32,12 @@ func (s *Service) underPlan(ctx context.Context, m *storage.OutgoingMessage) boo
 // implies that all nodes store the mark.
 func (s *Service) holdMark(ctx context.Context, r *admin.OutgoingRequest, m *storage.OutgoingMessage) string {
 	marked := func(rcpt storage.OutgoingRecipient) bool { return rcpt.Reply == fixedtext.HeldByDomainAdmin }
+	// The admins of a suspended domain cannot make requests, so one that names it is an operator's.
+	suspended := func(name string) bool { return directory.Hosting{Directory: s.cfg.Directory}.Suspension(name).Active }
 	switch {
 	case !s.underPlan(ctx, m) && !slices.ContainsFunc(m.Recipients, marked): // the plan may come back
 		return ""
-	case byDomainAdmin(r):
+	case byDomainAdmin(r) && !slices.ContainsFunc(r.Domains, suspended):
 		return fixedtext.HeldByDomainAdmin
 	}
 	return fixedtext.HeldByOperator

@@ -16,20 +16,30 @@ import (
 )
 
 func TestForcedRemovalHoldsTheMailThatASuspensionStopped(t *testing.T) {
-	for name, removed := range map[string]string{"the domain": "other.example", "its domain alias": "second.example"} {
+	const primary, alias = "other.example", "second.example"
+	for name, c := range map[string]struct{ sender, suspended, removed string }{
+		"a domain":                        {"zoe@" + primary, primary, primary},
+		"an alias for a suspended domain": {"own@" + alias, primary, alias},
+		"a domain with a suspended alias": {"zoe@" + alias, alias, primary},
+	} {
 		t.Run(name, func(t *testing.T) {
 			f := newPlannedDomain(t)
 			addNeighbor(t, f.n)
-			call(t, f.n, ops.DomainSet, admin.DomainRequest{Domain: "other.example", Options: map[string]string{option.MaxAccounts: "5"}})
-			call(t, f.n, ops.DomainAdd, admin.Name{Name: "second.example"})
-			call(t, f.n, ops.UserAdd, admin.UserRequest{Address: "spam@" + removed, Hash: new(cheapPassword)})
-			call(t, f.n, ops.AliasAdd, admin.Alias{Address: "@second.example", Targets: []string{"@other.example"}})
-			f.submit("spam@"+removed, "victim@far.example")
-			setSuspended(t, f.n, "other.example", "on")
+			call(t, f.n, ops.DomainSet, admin.DomainRequest{Domain: primary, Options: map[string]string{option.MaxAccounts: "5"}})
+			call(t, f.n, ops.DomainAdd, admin.Name{Name: alias})
+			login := "zoe@" + primary
+			if c.removed == alias {
+				login = call(t, f.n, ops.UserAdd, admin.UserRequest{Address: c.sender, Hash: new(cheapPassword)}).Address
+			}
+			call(t, f.n, ops.AliasAdd, admin.Alias{Address: "@" + alias, Targets: []string{"@" + primary}})
+			d := dial(t, f.n, "submission")
+			d.say("EHLO client.example.net", "250 ", "AUTH PLAIN "+plainAuth(login), "235", "MAIL FROM:<"+c.sender+">", "250", "RCPT TO:<victim@far.example>", "250")
+			d.say("DATA", "354", "From: "+c.sender+"\r\nSubject: hello\r\n\r\nbody\r\n.", "250", "QUIT", "221")
+			setSuspended(t, f.n, c.suspended, "on")
 			call(t, f.n, ops.QueueHold, admin.HoldRequest{})
 			waitFor(t, "the suspension's mark", func() bool { return len(suspendedRecipients(t, f.n)) == 1 })
 
-			call(t, f.n, ops.DomainRemoveAll, ops.DomainRemoval{Domain: removed, Force: true})
+			call(t, f.n, ops.DomainRemoveAll, ops.DomainRemoval{Domain: c.removed, Force: true})
 			queue := leaving(t, f.n, admin.OutgoingRequest{})
 			if len(queue) != 1 || queue[0].Recipients[0].State != "held" || queue[0].Recipients[0].Reply != fixedtext.HeldByOperator {
 				t.Errorf("the mail has no hold that outlasts the suspension: %+v", queue)

@@ -10,7 +10,6 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/settings"
-	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/naming"
@@ -105,21 +104,4 @@ func checkDenials(ctx context.Context, dir *directory.Service, r admin.UserReque
 		}
 	}
 	return nil
-}
-
-// checkCopyFits returns Limit if recovered mail would take another account in a domain with a plan over its
-// quota. A removed account has no share in the total quota, so repeated copies could store any amount.
-func checkCopyFits(ctx context.Context, dir *directory.Service, r admin.UndeleteRequest, op Operation[admin.UndeleteRequest, admin.Undeleted]) error {
-	if r.Into == "" || r.DryRun {
-		return nil
-	}
-	r.DryRun = true
-	forecast, err := op(notice.With(ctx, func(string) {}), r)
-	if err != nil || !forecast.OverQuota || forecast.Into == nil {
-		return err
-	}
-	if !(directory.Hosting{Directory: dir}).HasPlan(naming.DomainOf(forecast.Into.Address)) {
-		return nil
-	}
-	return covey.Errorf(covey.Limit, "the mail does not fit in the quota of %s; raise the quota, or recover less", forecast.Into.Address)
 }

@@ -72,16 +72,10 @@ func undeleteOwn(ctx context.Context, d *scope, r admin.UndeleteRequest, op Oper
 	} else if err == nil && ids[0] == 0 {
 		err = d.revivable(ctx, ids[1], "")
 	}
-	if err == nil {
-		err = checkCopyFits(ctx, d.s.cfg.Directory, r, op)
-	}
 	if err != nil {
 		return admin.Undeleted{}, err
 	}
 	u, err := op(ctx, r)
-	if addr, invalid := covey.ParseAddress(u.Account.Address); invalid == nil && u.Revived && !u.DryRun {
-		err = cmp.Or(err, d.s.holds.Inherit(context.WithoutCancel(ctx), addr))
-	}
 	if u.Error != "" {
 		u.Error = "an operator can find the cause with the same request"
 	}

@@ -173,6 +173,7 @@ func (s *Server) addSharedServices(cfg Config) {
 		Logger:     s.log,
 
 		IsDomainAdmin: func(ctx context.Context) bool { return callerRole(ctx) == admin.DomainAdmin },
+		InheritHold:   func(ctx context.Context, a covey.Address) error { return s.holds.Inherit(ctx, a) },
 	})
 	s.lifecycle = lifecycle.New(lifecycle.Config{
 		Directory:      cfg.Directory,

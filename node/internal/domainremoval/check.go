@@ -128,11 +128,15 @@ func (r *removal) searchQueues(ctx context.Context) error {
 func (r *removal) leaveQueued(ctx context.Context) {
 	name := r.domains[0].Name
 	notice.Add(ctx, "any mail from or for "+name+" stays queued, but the domain's DKIM keys no longer sign it, and bounces go to the domain's MX")
-	if !(directory.Hosting{Directory: r.Directory}).Suspension(name).Active {
-		return
-	}
 	hold := r.sent()
 	hold.Change = admin.HoldOutgoing
+	hold.Domains = slices.DeleteFunc(hold.Domains, func(name string) bool {
+		return !directory.Hosting{Directory: r.Directory}.Suspension(name).Active
+	})
+	if len(hold.Domains) == 0 {
+		return
+	}
+	name = hold.Domains[0]
 	if _, err := r.Outbound().Change(ctx, hold); err != nil {
 		notice.Add(ctx, "the suspension of "+name+" ends with the domain, and some of its outbound mail could not be put on hold: check the queue")
 		return

@@ -3,6 +3,7 @@ package domains
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/settings"
@@ -69,7 +70,15 @@ func (s *Service) noteExceptions(ctx context.Context, domain string, changes map
 	if changes[option.Pending] != option.On {
 		return
 	}
-	for _, alias := range s.cfg.Directory.DomainAliases(domain) {
+	family := []string{s.cfg.Directory.DomainName(domain)}
+	for i := 0; i < len(family); i++ { // a domain alias can have domain aliases too
+		for _, alias := range s.cfg.Directory.DomainAliases(family[i]) {
+			if !slices.Contains(family, alias) {
+				family = append(family, alias)
+			}
+		}
+	}
+	for _, alias := range family[1:] {
 		if !hosting.Pending(alias) {
 			notice.Add(ctx, fmt.Sprintf("mail for the domain alias %s is still delivered here; if it leaves too, run `covey domain set %[1]s --pending=on`", alias))
 		}

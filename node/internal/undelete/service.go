@@ -16,7 +16,7 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-// A Config holds the dependencies of a Service. All fields but Memory and IsDomainAdmin are required.
+// A Config holds the dependencies of a Service. All fields but Memory, IsDomainAdmin and InheritHold are required.
 type Config struct {
 	Directory *directory.Service
 	Memory    meeting.Budget                                               // unlimited if zero
@@ -29,6 +29,9 @@ type Config struct {
 
 	// IsDomainAdmin reports whether an address must not refer to the accounts of its domain's former owners.
 	IsDomainAdmin func(context.Context) bool
+
+	// InheritHold passes an operator's hold on an address to the account that Undelete has revived there.
+	InheritHold func(context.Context, covey.Address) error
 
 	Logger *slog.Logger
 }

@@ -48,7 +48,7 @@ func (s *Service) Undelete(ctx context.Context, r admin.UndeleteRequest) (admin.
 	}
 	owner := u.report.Account
 	if u.report.Into != nil {
-		owner, err = *u.report.Into, u.copyAll(ctx)
+		owner, err = *u.report.Into, s.copyInto(ctx, &u)
 	} else if !r.NotifyOnly {
 		if err = s.reviveIfRemoved(ctx, &u, r); err == nil {
 			err = u.recoverAll(ctx)
@@ -134,6 +134,9 @@ func (s *Service) reviveIfRemoved(ctx context.Context, u *undeletion, r admin.Un
 	u.report.Account, err = s.Revive(ctx, a.ID, covey.Address{})
 	if errors.Is(err, covey.Exists) || errors.Is(err, covey.NotFound) {
 		return fmt.Errorf("cannot recover account %s: %w; its mail can be copied with %s", a.Address, err, copyHint)
+	}
+	if s.cfg.InheritHold != nil { // also after an error, because the account may have returned anyway
+		err = cmp.Or(err, s.cfg.InheritHold(context.WithoutCancel(ctx), removed.Address))
 	}
 	return err
 }

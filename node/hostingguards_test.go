@@ -145,7 +145,7 @@ func TestLikelyMistakesInASignUpGetNotices(t *testing.T) {
 	_, err := control.Run(ctx, f.n.control, ops.AliasAdd, admin.Alias{Address: "@free.example", Targets: []string{"@new.example"}})
 	check(err, "free.example is an alias for a pending domain")
 
-	summary := call(t, f.n, ops.SummarizeDNS, admin.DiagnoseRequest{Cached: true})
+	summary := call(t, f.n, ops.SummarizeDNS, admin.DiagnoseRequest{})
 	if summary.Pending != 1 {
 		t.Errorf("the DNS summary is %+v", summary)
 	}

@@ -41,7 +41,7 @@ type DNSSummary struct {
 	Unchecked int `json:"unchecked"` // have no result
 	Stale     int `json:"stale"`     // have a result that is due to be checked again
 
-	Pending int `json:"pending,omitempty"` // are not activated, so wrong records do not count as problems
+	Pending int `json:"pending,omitempty"` // have a result, but need no correct records until they are activated
 
 	Wrong  DNSGroup `json:"wrong"`  // a required record needs fixing
 	Warned DNSGroup `json:"warned"` // have only warnings

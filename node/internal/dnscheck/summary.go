@@ -22,8 +22,9 @@ func (c *Checker) Summary(ctx context.Context, r admin.DiagnoseRequest) (s ops.D
 	}
 	now := time.Now()
 	for _, name := range domains {
-		addReport(&s, c.report(name), now)
-		if (directory.Hosting{Directory: c.cfg.Directory}).Pending(name) {
+		report := c.report(name)
+		addReport(&s, report, now)
+		if !report.Checked.IsZero() && (directory.Hosting{Directory: c.cfg.Directory}).Pending(name) {
 			s.Pending++
 		}
 	}

@@ -32,7 +32,7 @@ func (st domainStore) add(c AddDomain, options option.Set) (any, error) {
 	if rejection := st.checkAdd(c); rejection != nil {
 		return rejection, nil
 	}
-	if err := (loginDomainStore{st.s}).beforeAdd(); err != nil {
+	if err := loginDomainStore(st).beforeAdd(); err != nil {
 		return nil, err
 	}
 	return nil, st.insert(c, options)

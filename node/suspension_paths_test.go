@@ -85,7 +85,8 @@ func TestSuspensionEndsIdleConnections(t *testing.T) {
 	pop3.say("DELE 1", "+OK")
 	smtp := dial(t, n, "submission")
 	smtp.say("EHLO client.example.net", "250 ", "AUTH PLAIN "+plainResponse(aliceAddr, "secret"), "235")
-	sieve, err := net.Dial(addr(t, n, "managesieve"))
+	network, address := addr(t, n, "managesieve")
+	sieve, err := net.Dial(network, address)
 	if err != nil {
 		t.Fatal(err)
 	}

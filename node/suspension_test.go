@@ -43,7 +43,8 @@ func plainResponse(user, password string) string {
 // line must end the session. Unlike dial, it also works for ManageSieve.
 func converseRaw(t *testing.T, n *Node, service string, lines ...string) string {
 	t.Helper()
-	conn, err := net.Dial(addr(t, n, service))
+	network, address := addr(t, n, service)
+	conn, err := net.Dial(network, address)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,10 +62,6 @@ func domainOf(d admin.Domain) domain {
 	}
 }
 
-type domainPath struct {
-	Domain string `path:"domain"`
-}
-
 type listDomainsInput struct {
 	Usage bool `query:"usage" doc:"Also measure each domain's storage. The page is incomplete if the usage of one of its domains is."`
 	Paging

@@ -65,28 +65,29 @@ func hostedStep(fn func(*provider, []string) bool) func(*world, []string) bool {
 	return func(w *world, args []string) bool { return fn(w.provider, args) }
 }
 
-// performHosted is perform for the steps of a provider, which do not mix with those of people.
-func performHosted(w *world, op operation, s step) bool {
-	if w.cluster == nil {
-		w.provider = &provider{
-			world: w, owners: make(map[covey.AccountID]*customer), holds: make(map[covey.AccountID]bool),
-			loginOK: make(map[covey.AccountID]bool), scanned: make(map[covey.AccountID]string),
-			mail: make(map[string]*hostedMessage), runs: make(map[string]string),
-		}
-		if s.name != "provider" {
-			w.startCluster(1, 1)
-		}
+// begin prepares a new provider for its first step, which may start the cluster.
+func (p *provider) begin(first step) {
+	p.owners = make(map[covey.AccountID]*customer)
+	p.holds = make(map[covey.AccountID]bool)
+	p.loginOK = make(map[covey.AccountID]bool)
+	p.scanned = make(map[covey.AccountID]string)
+	p.mail = make(map[string]*hostedMessage)
+	p.runs = make(map[string]string)
+	if first.name != "provider" {
+		p.world.startCluster(1, 1)
 	}
-	if w.provider == nil || op.pace != hosted {
-		return false
-	}
+}
+
+// performHosted is world.perform for the steps of a provider.
+func (p *provider) performHosted(op operation, s step) bool {
+	w := p.world
 	w.outcome.steps = append(w.outcome.steps, s) // first, because a failure ends the goroutine
 	if !op.run(w, s.args) {
 		w.outcome.steps = w.outcome.steps[:len(w.outcome.steps)-1]
 		return false
 	}
 	w.turn++
-	w.provider.check()
+	p.check()
 	return true
 }
 

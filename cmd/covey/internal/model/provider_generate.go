@@ -38,8 +38,8 @@ func hostedOperations() []operation {
 }
 
 // host generates the steps of a provider.
-func (g *generator) host() {
-	w := g.w
+func (g *generator) host(w *world) {
+	g.w = w
 	cluster := []string{"1", "1"}
 	if g.chance(10) {
 		cluster = []string{"3", "3"}

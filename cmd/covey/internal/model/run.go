@@ -66,11 +66,7 @@ func (r Runner) Seed(t *testing.T, seed uint64) {
 // HostingSeed runs the sequence of an operator and its customers that a seed generates.
 func (r Runner) HostingSeed(t *testing.T, seed uint64) {
 	t.Helper()
-	o := r.run(t, func(w *world) {
-		g := newGenerator(seed)
-		g.w = w
-		g.host()
-	})
+	o := r.run(t, func(w *world) { newGenerator(seed).host(w) })
 	r.report(t, fmt.Sprint("hosting seed ", seed), o)
 }
 

@@ -45,8 +45,12 @@ func parseSteps(text string) (steps []step, err error) {
 // perform runs a step on the cluster and the model, and reports whether it applied.
 func (w *world) perform(s step) bool {
 	op, _ := findOperation(s.name)
-	if op.pace == hosted || w.provider != nil {
-		return performHosted(w, op, s)
+	if op.pace == hosted && w.cluster == nil {
+		w.provider = &provider{world: w}
+		w.provider.begin(s)
+	}
+	if op.pace == hosted || w.provider != nil { // the steps of a provider do not mix with those of people
+		return op.pace == hosted && w.provider != nil && w.provider.performHosted(op, s)
 	}
 	if w.cluster == nil && s.name != "cluster" {
 		w.startCluster(1, 1)

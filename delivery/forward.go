@@ -210,7 +210,7 @@ func (f *forwarder) problem(to directory.Forward) error {
 	if !f.s.cfg.Outgoing.Supported() {
 		return errOutboundDisabled
 	}
-	if err := f.s.cfg.Forward.checkActivated(to.Via); err != nil { // or whoever signs up would have a relay
+	if err := f.s.cfg.Forward.checkActivated(to.Via); err != nil { // otherwise signing up would give anyone a relay
 		return err
 	}
 	claimed := f.claimed

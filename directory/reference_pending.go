@@ -59,7 +59,7 @@ func (e listEdit) isPending(to covey.Address) bool {
 func (r reference) isPlainAddress() bool { return r.Kind == toAddress && r.to.Local != "" }
 
 // PlainTargets returns the targets of an alias, or the forwarding addresses of an account, that stand
-// for an address and not for an account or alias. Whoever entered them needed no access to their domain.
+// for an address and not for an account or alias. Adding them required no access to their domain.
 func (h Hosting) PlainTargets(holder covey.Address) (map[covey.Address]bool, error) {
 	s := h.Directory.state
 	holder = speller{s}.stored(holder)

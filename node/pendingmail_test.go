@@ -212,7 +212,7 @@ func (s *signup) expect(what string, before, added signupCopies) {
 	})
 }
 
-// srsAddress returns the latest envelope sender at the MX that stands for the CEO.
+// srsAddress returns the latest SRS sender that the MX has received for signupCEO.
 func (s *signup) srsAddress() (address string) {
 	for _, m := range s.mx.Mails() {
 		if strings.Contains(m.From, "=firm.test=ceo") {

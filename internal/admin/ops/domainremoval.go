@@ -16,7 +16,7 @@ type RemovedDomain struct {
 	Accounts      int64    `json:"accounts"`
 	Aliases       int64    `json:"aliases"` // including those of its domain aliases
 	DomainAliases []string `json:"domain_aliases,omitempty"`
-	Recoverable   bool     `json:"recoverable"` // the accounts are kept for the usual time
+	Recoverable   bool     `json:"recoverable"` // the accounts are kept for as long as deleted mail
 
 	// Queued reports that mail from or for the domain is queued, or may be. It is set only with Force.
 	Queued bool `json:"queued,omitempty"`

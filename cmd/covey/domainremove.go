@@ -66,7 +66,7 @@ func (c *domainRemoveCmd) confirm(ctx context.Context, io stdio) error {
 	}
 	fate := "The accounts' mail, calendars and contacts will be deleted permanently."
 	if r.Recoverable {
-		fate = "The accounts can be recovered for the usual time, but aliases and DKIM keys cannot."
+		fate = "The accounts can be recovered for as long as deleted mail is kept, but aliases and DKIM keys cannot."
 	}
 	return io.confirm(ctx, fmt.Sprintf("This will remove %s with %s. %s", r.Domain, domainContents(r), fate))
 }

@@ -40,7 +40,13 @@ func TestDomainUsageIsCompleteOrMarked(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				c, stored := withStoredMail(t, replicas)
 				for _, n := range c.Nodes() {
-					if got := domainUsage(t, n); got.UsedBytes != stored || got.Incomplete {
+					// A shard that has just moved is unreachable until the node learns its new leader.
+					var got admin.DomainUsage
+					c.WaitFor("the usage is complete", func() bool {
+						got = domainUsage(t, n)
+						return !got.Incomplete
+					})
+					if got.UsedBytes != stored {
 						t.Errorf("node %d reports %+v, want %d bytes", n.number, got, stored)
 					}
 				}

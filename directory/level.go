@@ -154,3 +154,6 @@ const LevelOptions = feature.LevelOptions
 // LevelHosting adds plans, pending and suspended domains (directory command version 23), and the other
 // settings for hosting customers. Older versions would not enforce them.
 const LevelHosting = feature.LevelHosting
+
+// LevelRules adds the rules for incoming and outgoing mail, and the removal of messages across accounts.
+const LevelRules = feature.LevelRules

@@ -163,4 +163,7 @@ var (
 	PendingDomains = Feature{level: LevelHosting, name: "pending domains"}
 	Suspension     = Feature{level: LevelHosting, name: "the suspension of domains"}
 	Branding       = Feature{level: LevelHosting, name: "branding"}
+
+	MailRules   = Feature{level: LevelRules, name: "rules for incoming and outgoing mail"}
+	MailRemoval = Feature{level: LevelRules, name: "searching and removing mail across accounts"}
 )

@@ -50,6 +50,7 @@ const (
 	MethodHostMail                                         // empty → the warnings about the drop directory, as JSON
 	MethodRoutes                                           // empty → the node's listeners and failing routes, as JSON
 	MethodReceivers                                        // empty → the node's smarthost and pauses of outbound mail, as JSON
+	MethodRuleCounts                                       // empty → how often each rule has matched on the node, as JSON
 	MethodFetch           = peer.FirstBulk                 // a chunk of a snapshot
 	MethodPart            = peer.FirstBulk + 1             // partRequest → one storage chunk of a message
 	MethodQuota           = peer.FirstBulk + 2             // accounts over quota; see quota.Board.Serve
@@ -66,6 +67,7 @@ const (
 	MethodNearlyFull      = peer.FirstBulk + 13            // admin.NearlyFullRequest → admin.NearlyFull for the shards that the node leads, as JSON
 	MethodContents        = peer.FirstBulk + 14            // a step in comparing the contents of replicas; see node/internal/contents
 	MethodLockouts        = peer.FirstBulk + 15            // lists or lifts the blocks after failed logins; see node/internal/logins
+	MethodMailRemoval     = peer.FirstBulk + 16            // to a shard's leader: a step in finding or removing mail; see node/internal/mailremoval
 )
 
 // Kinds of one-way peer messages.

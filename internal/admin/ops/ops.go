@@ -177,6 +177,21 @@ const (
 	RouteTest   Op[admin.RouteQuery, admin.RoutePath]     = admin.RouteTest
 )
 
+// Rules for incoming and outgoing mail.
+const (
+	RuleAdd    Op[admin.RuleRequest, admin.RuleChange] = admin.RuleAdd
+	RuleList   Op[admin.Empty, admin.Rules]            = admin.RuleList
+	RuleRemove Op[admin.Name, admin.Done]              = admin.RuleRemove
+	RuleTest   Op[admin.RuleQuery, admin.RuleResult]   = admin.RuleTest
+)
+
+// Searching and removing mail across accounts.
+const (
+	MailSearch Op[admin.MailSearchRequest, admin.MailMatches] = admin.MailSearch
+	MailRemove Op[admin.MailRemoveRequest, admin.MailRemoval] = admin.MailRemove
+	MailUndo   Op[admin.MailUndoRequest, admin.MailRestored]  = admin.MailUndo
+)
+
 // Access to calendars.
 const (
 	DomainColleagues Op[admin.ColleaguesRequest, admin.Done]      = admin.DomainColleagues

@@ -74,6 +74,8 @@ var layers = map[string]int{
 	"internal/admin/settings":         8,
 	"internal/admin/ops":              8,
 	"internal/admin/settled":          8,
+	"internal/admin/mailscan":         8,
+	"internal/admin/ruletext":         8,
 	"node/route":                      8,
 	"node/reconcile":                  8,
 	"node/move":                       8,

@@ -3,6 +3,7 @@ package mailrule
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"golang.org/x/net/idna"
 
@@ -67,10 +68,11 @@ func (x *index) matchAddress(a covey.Address, matched []bool) {
 		return
 	}
 	base, _ := a.Base()
-	unicodeDomain, _ := idna.ToUnicode(a.Domain) // an invalid label stays as it is
+	asciiDomain, _ := idna.ToASCII(strings.ToLower(a.Domain))
+	unicodeDomain, _ := idna.ToUnicode(asciiDomain) // an invalid label stays as it is
 	for _, local := range slices.Compact([]string{a.Local, base.Local}) {
-		for _, domain := range slices.Compact([]string{a.Domain, unicodeDomain}) {
-			x.match(local+"@"+domain, matched)
+		for _, domain := range slices.Compact([]string{asciiDomain, unicodeDomain}) {
+			x.match(covey.Address{Local: local, Domain: domain}.String(), matched)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (v *View) Discard(ctx context.Context, uids []storage.UIDRange) (*storage.R
 
 // Retained returns a page of the account's deleted messages and folders, most recently deleted
 // first, with the messages' summaries. The page continues after the entry with the given ID, or is
-// the first if that is 0.
+// the first if that is 0. Messages that an administrator removed are left out.
 func (a *Account) Retained(ctx context.Context, after uint64, limit int) ([]storage.Retained, error) {
 	r, err := a.s.cfg.Shards.Read(ctx, a.shard)
 	if err != nil {
@@ -145,7 +145,11 @@ func (a *Account) eachRetained(ctx context.Context, fn func([]storage.Retained) 
 
 // purgeRetained permanently deletes everything that the account retains, in batches.
 func (s *bulkChange) purgeRetained(ctx context.Context) error {
-	return s.a.eachRetained(ctx, func(list []storage.Retained) error {
+	purge := func(list []storage.Retained) error {
 		return s.do(ctx, storage.Purge{IDs: storage.RetainedIDs(list)})
-	})
+	}
+	if err := s.a.eachRetained(ctx, purge); err != nil {
+		return err
+	}
+	return Removals{s.a}.each(ctx, purge)
 }

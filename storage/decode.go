@@ -45,6 +45,8 @@ func Decode(b []byte) (Command, error) {
 		c = r.commandV15(r.Byte())
 	case version16:
 		c = r.commandV16(r.Byte())
+	case version17:
+		c = r.commandV17(r.Byte())
 	default:
 		r.Fail("unknown command version")
 	}

@@ -33,6 +33,7 @@ import (
 //   - Version 14 adds Undelete.ToInbox (encode_retained.go).
 //   - Version 15 adds Deliver.Journal (encode_journal.go).
 //   - Version 16 adds WriteObjects (encode_objects.go) and Filed.Meeting (encode_meetings.go).
+//   - Version 17 adds RemoveMessages, HideRetained and UndoRemoval (encode_removal.go).
 const (
 	version1  = 1
 	version2  = 2
@@ -50,6 +51,7 @@ const (
 	version14 = 14
 	version15 = 15
 	version16 = 16
+	version17 = 17
 )
 
 // Deliver flags. From version 2 on, they are stored in the byte after the command type.

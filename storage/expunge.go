@@ -18,13 +18,18 @@ func (m *machine) expunge(c *Expunge, r *Result) error {
 	if err != nil {
 		return err
 	}
-	k := m.retainerFor(c.Account, c.Retain)
-	defer k.finish()
 	in := m.span(mb, c.UIDs)
 	in.onlyDeleted = c.OnlyDeleted
+	m.expungeSpan(mb, in, m.retainerFor(c.Account, c.Retain), r)
+	return nil
+}
+
+// expungeSpan removes the messages of a span, and finishes k, which may be nil.
+func (m *machine) expungeSpan(mb *mailbox, in span, k *retainer, r *Result) {
+	defer k.finish()
 	for len(in.uids) > 0 {
 		for _, msg := range m.messagesToDelete(mb, &in, k) {
-			if c.OnlyDeleted && msg.Flags.System&covey.Deleted == 0 {
+			if in.onlyDeleted && msg.Flags.System&covey.Deleted == 0 {
 				continue
 			}
 			r.UIDs = appendUID(r.UIDs, msg.UID)
@@ -35,7 +40,6 @@ func (m *machine) expunge(c *Expunge, r *Result) error {
 		r.ModSeq = m.nextModSeq(mb)
 		m.recordExpunged(mb, r.UIDs)
 	}
-	return nil
 }
 
 // messagesToDelete returns the next batch of a span, with all that a retainer needs if there is one.

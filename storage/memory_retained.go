@@ -55,7 +55,7 @@ func (t *memoryRetained) retainedMailbox(id covey.MailboxID) *Retained {
 
 func (t *memoryRetained) retainedOf(q RetainedQuery) []Retained {
 	list := t.selectRetained(func(e *Retained) bool {
-		return e.Account == q.Account && (q.After == 0 || q.Newest && e.ID < q.After || !q.Newest && e.ID > q.After)
+		return e.key() == q.key() && (q.After == 0 || q.Newest && e.ID < q.After || !q.Newest && e.ID > q.After)
 	})
 	if q.Newest {
 		slices.Reverse(list)
@@ -80,7 +80,8 @@ func (t *memoryRetained) putRetainedTotal(a covey.AccountID, c retainedCounts) {
 func (t *memoryRetained) retainingAccounts(after covey.AccountID, limit int) []covey.AccountID {
 	var list []covey.AccountID
 	for _, a := range slices.Sorted(maps.Keys(t.totals)) {
-		if a > after && len(list) < limit {
+		isRemovedKey := int64(a) < 0
+		if a > after && !isRemovedKey && len(list) < limit {
 			list = append(list, a)
 		}
 	}
@@ -116,7 +117,7 @@ func (t *memory) checkRetained(refs map[covey.BodyID]int, v *violations) {
 		if t.accounts[e.Account] == nil || e.ID > t.totals[0].lastID {
 			v.add("retained entry %d has no account or an unassigned ID", e.ID)
 		}
-		for _, a := range []covey.AccountID{0, e.Account} {
+		for _, a := range []covey.AccountID{0, e.key()} {
 			total := want[a]
 			total.Add(&e)
 			want[a] = total

@@ -349,7 +349,7 @@ func (m *machine) removeOutgoing(number uint64) {
 
 // dropSome is dropAccount in bounded steps. It reports whether anything remains.
 func (m *machine) dropSome(id covey.AccountID) bool {
-	if list := m.t.retainedOf(RetainedQuery{Account: id, Limit: pagesize.Of(cleanRows)}); len(list) > 0 {
+	if list := retainedAndRemoved(m.t, id, 0, pagesize.Of(cleanRows)); len(list) > 0 {
 		k := m.newRetainer(id, Retention{})
 		for i := range list {
 			k.purge(&list[i])

@@ -59,7 +59,7 @@ const (
 // MoveSource is the result of MoveReader.MoveSource.
 type MoveSource struct {
 	Mailboxes    []Mailbox
-	Retained     RetainedTotal
+	Retained     RetainedTotal // including removed messages
 	LastMailbox  covey.MailboxID
 	LastRetained uint64
 }
@@ -205,7 +205,7 @@ func (s *shard) MoveSource(id covey.AccountID) (out MoveSource, err error) {
 		for _, mb := range s.m.t.mailboxes(id, "") {
 			out.Mailboxes = append(out.Mailboxes, Mailbox{ID: mb.ID, HighestModSeq: mb.HighestModSeq, Messages: mb.Messages, Bytes: mb.Bytes})
 		}
-		out.Retained = s.m.t.retainedTotal(id).RetainedTotal
+		out.Retained = s.m.t.retainedTotal(id).Plus(s.m.t.retainedTotal(removedKey(id)).RetainedTotal)
 		out.LastMailbox, out.LastRetained = s.m.meta.lastMailbox, s.m.t.retainedTotal(0).lastID
 		return nil
 	})
@@ -318,7 +318,7 @@ func (m *machine) readMessages(p *MovePage) {
 
 func (m *machine) readRetained(p *MovePage) {
 	q := &p.Next
-	list := m.t.retainedOf(RetainedQuery{Account: q.Account, After: q.After, Limit: pagesize.Of(batchRows)})
+	list := retainedAndRemoved(m.t, q.Account, q.After, pagesize.Of(batchRows))
 	for _, e := range list {
 		if q.After = e.ID; !e.IsFolder() {
 			p.Bodies = append(p.Bodies, e.Message.Body)
@@ -397,7 +397,7 @@ func (m *machine) readRetainedChanges(p *MovePage) {
 	m.readMoveRows(p, changedRetainedRow, func(id uint64) {
 		row := movedRetained{Retained: Retained{ID: id}}
 		if e := m.t.retained(id); e != nil {
-			row.Retained = *e // only a mailbox's entry changes, so there is no body
+			row.Retained = *e // only the successor or the mark changes, so no body is needed
 		}
 		p.add(&row)
 	})

@@ -336,6 +336,8 @@ func (row *movedRetained) store(a *arrival) error {
 			e.Successor = a.mailboxID(row.Successor)
 			k.count(e, 1)
 			a.t.putRetained(e)
+		case e.Removal != row.Removal:
+			k.mark(e, row.Removal, row.UserDeleted)
 		}
 		return nil
 	}

@@ -31,7 +31,7 @@ func CheckPacksFor(r Reader, cmd Command) error {
 // such as deliveries, pass without the shard's lock.
 func needsPrefixes(cmd Command) bool {
 	switch c := cmd.(type) {
-	case Copy, RenameMailbox, WriteObjects, Withdraw:
+	case Copy, RemoveMessages, RenameMailbox, WriteObjects, Withdraw:
 		return true
 	case Expunge:
 		return c.Retain.enabled()
@@ -54,6 +54,8 @@ func (u upkeep) prefixesNeededLocked(cmd Command) (spans []span) {
 	}
 	switch c := cmd.(type) {
 	case Copy:
+		return []span{{mailbox: c.Mailbox, uids: c.UIDs}}
+	case RemoveMessages:
 		return []span{{mailbox: c.Mailbox, uids: c.UIDs}}
 	case Expunge:
 		return []span{{mailbox: c.Mailbox, uids: c.UIDs, onlyDeleted: c.OnlyDeleted}}

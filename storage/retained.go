@@ -47,6 +47,11 @@ type Retained struct {
 	// Successor is the mailbox that took the place of a deleted mailbox when it was recovered. The
 	// entry then remains only to direct the rest of its messages there.
 	Successor covey.MailboxID
+
+	// Removal is zero unless an administrator removed the message. UserDeleted is set if the user had
+	// deleted it before that.
+	Removal     Removal
+	UserDeleted bool
 }
 
 // IsFolder reports whether the entry is a mailbox rather than a message.
@@ -101,7 +106,12 @@ type Undelete struct {
 
 func (c Undelete) account() covey.AccountID          { return c.Account }
 func (c Undelete) appendTo(b []byte) []byte          { return c.encode(b) }
-func (c Undelete) apply(m *machine, r *Result) error { return m.undelete(&c, r) }
+func (c Undelete) apply(m *machine, r *Result) error { return m.undelete(&c, c.recovers, r) }
+
+// recovers reports whether the command applies to an entry of its account.
+func (c Undelete) recovers(e *Retained) bool {
+	return e.Successor == 0 && !e.IsObject() && !e.IsRemoved() && !(c.ToInbox && e.IsFolder())
+}
 
 func (c Undelete) version() byte {
 	switch {
@@ -136,7 +146,7 @@ type retainedTables interface {
 	retainedOf(q RetainedQuery) []Retained
 	oldestRetained(limit int) []Retained
 
-	// retainedTotal returns the totals of an account, or of the shard for account 0.
+	// retainedTotal returns the totals of an account or of its removedKey, or of the shard for account 0.
 	// retainingAccounts returns a page of the accounts whose totals are not zero.
 	retainedTotal(covey.AccountID) retainedCounts
 	putRetainedTotal(covey.AccountID, retainedCounts)
@@ -163,6 +173,7 @@ type retainer struct {
 	m       *machine
 	account covey.AccountID
 	policy  Retention
+	removal Removal // marks the messages that are kept
 	own     retainedCounts
 	shard   retainedCounts
 	added   int
@@ -182,7 +193,13 @@ func (m *machine) retainerFor(a covey.AccountID, policy Retention) *retainer {
 }
 
 func (k *retainer) count(e *Retained, sign int64) {
-	k.own.count(e, sign)
+	if e.IsRemoved() { // not buffered, so that other commands need not read this row
+		removed := k.m.t.retainedTotal(e.key())
+		removed.count(e, sign)
+		k.m.t.putRetainedTotal(e.key(), removed)
+	} else {
+		k.own.count(e, sign)
+	}
 	k.shard.count(e, sign)
 	k.changed = true
 }
@@ -204,13 +221,15 @@ func (k *retainer) keepMessage(mb *mailbox, msg *Message) bool {
 	case !k.policy.Copies && (k.m.t.hasCopy(k.account, 0, msg) || k.m.isReplacedDraft(mb, msg)):
 		return false
 	}
-	e := Retained{Index: k.m.entry.Index, Mailbox: mb.ID, Message: Message{
+	e := Retained{Index: k.m.entry.Index, Mailbox: mb.ID, Removal: k.removal, Message: Message{
 		Flags: msg.Flags, Date: msg.Date, Size: msg.Size, Prefix: msg.Prefix, Body: msg.Body, Conversation: msg.Conversation, Origin: msg.Origin,
 	}}
 	if mb.Name == Inbox { // the only mailbox that POP3 shows
 		e.Message.UIDL = msg.UIDL
 	}
-	e.Message.Flags.System &^= covey.Deleted
+	if !e.IsRemoved() {
+		e.Message.Flags.System &^= covey.Deleted
+	}
 	k.add(&e)
 	return true
 }
@@ -314,7 +333,7 @@ func (m *machine) purgeAccount(a covey.AccountID) {
 	k := m.newRetainer(a, Retention{})
 	defer k.finish()
 	for {
-		list := m.t.retainedOf(RetainedQuery{Account: a, Limit: pagesize.Of(batchRows)})
+		list := retainedAndRemoved(m.t, a, 0, pagesize.Of(batchRows))
 		if len(list) == 0 {
 			return
 		}

@@ -16,7 +16,8 @@ type RetainedReader interface {
 	// purging: Folder and Use are not filled in, and recovered mailboxes are included.
 	OldestRetained(limit int) ([]Retained, error)
 
-	// RetainedTotal returns the totals of an account, or of the whole shard for account 0.
+	// RetainedTotal returns the totals of an account, or of the whole shard for account 0. Only the
+	// shard's totals include the messages that an administrator removed.
 	RetainedTotal(covey.AccountID) (RetainedTotal, error)
 
 	// RetainingAccounts returns a page of the accounts that retain something, in ascending order.
@@ -30,6 +31,7 @@ type RetainedQuery struct {
 	Newest  bool   // descending order
 	Limit   int
 	Kind    RetainedKind
+	Removed bool // select the messages that an administrator removed, which are otherwise left out
 }
 
 func (s *shard) Retained(q RetainedQuery) ([]Retained, error) {
@@ -87,15 +89,17 @@ func (s *shard) RetainingAccounts(after covey.AccountID, limit int) (list []cove
 	return list, err
 }
 
-// A RetainedFilter selects retained entries. The zero value selects all.
+// A RetainedFilter selects retained entries. The zero value selects all that the user deleted.
 type RetainedFilter struct {
 	Since  time.Time // deleted at this time or later
 	Folder string    // in this mailbox or its descendants; must be a clean name
+
+	Removed bool // as in RetainedQuery
 }
 
 // Matches reports whether f selects an entry.
 func (f RetainedFilter) Matches(e *Retained) bool {
-	return e.Deleted.Unix() >= f.Since.Unix() && f.MatchesFolder(e.Folder)
+	return e.IsRemoved() == f.Removed && e.Deleted.Unix() >= f.Since.Unix() && f.MatchesFolder(e.Folder)
 }
 
 // MatchesFolder reports whether f selects entries of the named mailbox.

@@ -10,7 +10,7 @@ import (
 
 // retainedSchema returns the tables of deleted messages and mailboxes. The body column is NULL for
 // a mailbox, and the detail column holds the output of appendRetainedDetail. Account 0 in
-// retained_total is the whole shard.
+// retained_total is the whole shard. In both tables, the account of a removed message is its removedKey.
 func retainedSchema() []string {
 	return []string{
 		`CREATE TABLE retained (id INTEGER PRIMARY KEY, account INTEGER, time INTEGER, mailbox INTEGER, body INTEGER,` +
@@ -30,7 +30,7 @@ func retainedInvariants() []invariant {
 			`SELECT retained.id FROM retained LEFT JOIN body ON body.id = retained.body
 			WHERE retained.body IS NOT NULL AND (body.id IS NULL OR retained.size < body.size)`},
 		{"retained entry without an account, or with an unassigned ID",
-			`SELECT id FROM retained WHERE account NOT IN (SELECT id FROM account)
+			`SELECT id FROM retained WHERE account NOT IN (SELECT id FROM account) AND -account NOT IN (SELECT id FROM account)
 			OR id > coalesce((SELECT last_id FROM retained_total WHERE account = 0), 0)`},
 		{"account whose retained totals do not match its entries",
 			`SELECT coalesce(account, owner) FROM retained_total FULL JOIN (
@@ -46,7 +46,11 @@ func appendRetainedDetail(b []byte, e *Retained) []byte {
 	}
 	m := &e.Message
 	b = wire.AppendBytes(appendTime(appendFlags(b, m.Flags), m.Date), m.Prefix)
-	return wire.AppendBytes(wire.AppendBytes(wire.AppendUint(wire.AppendUint(b, e.Index), m.Conversation), m.UIDL), m.Origin)
+	b = wire.AppendBytes(wire.AppendBytes(wire.AppendUint(wire.AppendUint(b, e.Index), m.Conversation), m.UIDL), m.Origin)
+	if e.IsRemoved() {
+		b = wire.AppendBool(appendRemoval(b, e.Removal), e.UserDeleted)
+	}
+	return b
 }
 
 func decodeRetainedDetail(b []byte, e *Retained) error {
@@ -61,6 +65,13 @@ func decodeRetainedDetail(b []byte, e *Retained) error {
 		m.Prefix = prefix
 	}
 	e.Index, m.Conversation, m.UIDL, m.Origin = r.Uint(), r.Uint(), r.String(), r.String()
+	if r.Len() > 0 {
+		e.Removal = r.removal()
+		e.UserDeleted = r.Bool()
+		if !e.IsRemoved() {
+			r.Fail("removal without an ID")
+		}
+	}
 	return r.End()
 }
 
@@ -80,6 +91,7 @@ func (q statement) retainedRows() []Retained {
 			q.d.fail(err)
 			return nil
 		}
+		e.Account = e.key() // removedKey is its own inverse
 		list = append(list, e)
 	}
 	return list
@@ -94,7 +106,7 @@ func firstRetained(list []Retained) *Retained {
 
 func (d *database) putRetained(e *Retained) {
 	d.scratch = appendRetainedDetail(d.scratch[:0], e)
-	d.change("REPLACE INTO retained VALUES (?, ?, ?, ?, ?, ?, ?, ?)").int(int64(e.ID)).int(int64(e.Account)).int(e.Deleted.Unix()).
+	d.change("REPLACE INTO retained VALUES (?, ?, ?, ?, ?, ?, ?, ?)").int(int64(e.ID)).int(int64(e.key())).int(e.Deleted.Unix()).
 		int(int64(e.Mailbox)).intOrNull(uint64(e.Message.Body)).int(e.Message.Size).int(int64(e.Successor)).blob(d.scratch).run()
 }
 
@@ -118,7 +130,7 @@ func (d *database) retainedOf(q RetainedQuery) []Retained {
 			after = math.MaxInt64
 		}
 	}
-	return d.query(sql).int(int64(q.Account)).int(after).int(int64(q.Limit)).retainedRows()
+	return d.query(sql).int(int64(q.key())).int(after).int(int64(q.Limit)).retainedRows()
 }
 
 func (d *database) oldestRetained(limit int) []Retained {

@@ -36,7 +36,8 @@ func (m *machine) homeOf(a covey.AccountID, id covey.MailboxID) home {
 	return h
 }
 
-func (m *machine) undelete(c *Undelete, r *Result) error {
+// undelete recovers those of the command's entries that are selected.
+func (m *machine) undelete(c *Undelete, selected func(*Retained) bool, r *Result) error {
 	if err := checkRetainedIDs(c.IDs); err != nil {
 		return err
 	}
@@ -44,7 +45,7 @@ func (m *machine) undelete(c *Undelete, r *Result) error {
 	defer u.finish()
 	for _, id := range c.IDs {
 		var p Placed
-		if e := m.t.retained(id); e != nil && e.Account == c.Account && e.Successor == 0 && !e.IsObject() && !(c.ToInbox && e.IsFolder()) {
+		if e := m.t.retained(id); e != nil && e.Account == c.Account && selected(e) {
 			var err error
 			if p, err = u.recover(e); err != nil && len(r.Placed) == 0 {
 				return err
@@ -66,6 +67,10 @@ type undeletion struct {
 
 // recover recovers one entry. If it fails, it has changed nothing.
 func (u *undeletion) recover(e *Retained) (Placed, error) {
+	if e.UserDeleted {
+		u.mark(e, Removal{}, false)
+		return Placed{Mailbox: e.Mailbox}, nil
+	}
 	m := u.m
 	h := m.homeOf(e.Account, e.Mailbox)
 	own := h.existing
@@ -108,6 +113,8 @@ func (u *undeletion) recover(e *Retained) (Placed, error) {
 func (u *undeletion) isObsolete(e *Retained, mb *mailbox, msg *Message) bool {
 	m := u.m
 	switch {
+	case e.IsRemoved():
+		return false
 	case m.isReplacedDraft(mb, msg):
 		return true
 	case !u.c.KeepIdentical:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/audittext"
+	"github.com/covey-mail/covey/internal/admin/ruletext"
 	"github.com/covey-mail/covey/internal/bytesize"
 	"github.com/covey-mail/covey/node/control"
 )
@@ -19,14 +20,15 @@ func templateFuncs(now func() time.Time) template.FuncMap {
 		"link": link, "join": strings.Join, "size": formatSize, "sentence": sentence, "runs": textRuns,
 		"role": roleLabel, "capitalize": capitalize, "isTrue": isTrue, "summarize": summarize, "protocol": protocolLabel,
 		"auditSentence": audittext.Sentence, "problem": problemText, "splitAfter": strings.SplitAfter, "summary": summarizeDomain,
-		"duration": func(seconds int64) string { return formatDuration(time.Duration(seconds) * time.Second) },
-		"warnAt":   func(quota int64) int64 { return quota / 10 * 8 },
-		"number":   func(n any) string { return formatNumber(toInt(n)) },
-		"plural":   func(n any, noun string) string { return plural(toInt(n), noun) },
-		"time":     func(t time.Time) template.HTML { return timeElement(t, "minute", "2 Jan 2006, 15:04 UTC") },
-		"second":   func(t time.Time) template.HTML { return timeElement(t, "second", "2 Jan, 15:04:05 UTC") },
-		"date":     func(t time.Time) template.HTML { return timeElement(t, "day", "2 Jan 2006") },
-		"ago":      func(t time.Time) string { return relativeTime(t, now()) },
+		"conditions": ruletext.Conditions,
+		"duration":   func(seconds int64) string { return formatDuration(time.Duration(seconds) * time.Second) },
+		"warnAt":     func(quota int64) int64 { return quota / 10 * 8 },
+		"number":     func(n any) string { return formatNumber(toInt(n)) },
+		"plural":     func(n any, noun string) string { return plural(toInt(n), noun) },
+		"time":       func(t time.Time) template.HTML { return timeElement(t, "minute", "2 Jan 2006, 15:04 UTC") },
+		"second":     func(t time.Time) template.HTML { return timeElement(t, "second", "2 Jan, 15:04:05 UTC") },
+		"date":       func(t time.Time) template.HTML { return timeElement(t, "day", "2 Jan 2006") },
+		"ago":        func(t time.Time) string { return relativeTime(t, now()) },
 	}
 }
 

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,6 +33,23 @@ type tracedMessage struct {
 	Subject                 string
 	Size                    int64
 	Events                  []traceEvent
+	Submitted               bool // by an account, so it is outgoing mail
+}
+
+// searchableID matches a Message-ID that the log has not truncated, and that a query can quote.
+var searchableID = regexp.MustCompile(`^<[!#-;=?-~]+>$`)
+
+// Query returns the search that finds the message in mailboxes, or "" if too little is known about it.
+func (m *tracedMessage) Query() string {
+	if searchableID.MatchString(m.MessageID) {
+		return `message-id:"` + m.MessageID + `"`
+	}
+	if m.From == "" || m.Size == 0 || strings.ContainsAny(m.From, `"“”`) { // without a size, it was never received
+		return ""
+	}
+	// A day on each side covers the time zone in which the query is read.
+	day := m.Events[0].Time.UTC()
+	return fmt.Sprintf(`from:"%s" after:%s before:%s`, m.From, day.AddDate(0, 0, -1).Format(time.DateOnly), day.AddDate(0, 0, 2).Format(time.DateOnly))
 }
 
 type traceEvent struct {
@@ -112,6 +130,7 @@ func groupTrace(entries []admin.Traced, nodeNames map[string]string) (list []*tr
 		}
 		m.MessageID, m.From, m.Size = cmp.Or(m.MessageID, e.MessageID), cmp.Or(m.From, e.From), max(m.Size, e.Size)
 		m.Subject = cmp.Or(m.Subject, e.Subject)
+		m.Submitted = m.Submitted || e.User != ""
 		if e.Event == "transaction" { // it has the envelope, but is logged after the forwards that it causes
 			m.To = cmp.Or(recipientList(e), m.To)
 		} else {

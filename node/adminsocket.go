@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/sockets"
+	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 	"github.com/covey-mail/covey/node/folder"
@@ -29,9 +30,12 @@ func (n *Node) startAdmin(context.Context) error {
 		Directory: e.directory, Delivery: n.delivery, Ready: n.readyErr, Logger: n.cfg.Logger.With("component", "pickup"),
 		MayRehearse: n.cfg.MayRehearse, Restored: folder.Restored(n.sys.FS, n.dataDir.Dir),
 	})
+	n.servers.searches = search.NewLimiter(0)
 	n.control = control.New(control.Config{
 		RecheckSessions: n.servers.recheck,
 		Meetings:        n.memory.meetings,
+		Searches:        n.servers.searches,
+		SearchMemory:    n.memory.requests,
 
 		Stats: n.charts, Settings: n.cfg.Host(), OutboundRecipients: n.cfg.Limits.OutboundRecipients, SendUsage: n.sendLimits.Usage,
 		NearlyFull: n.engine.warner.List,

@@ -57,7 +57,7 @@ type servers struct {
 	files    filePool        // descriptors for client connections
 	prober   *sessionProber  // created with the logon service
 	proxies  []netip.Prefix  // trusted webmail proxies
-	searches *search.Limiter // shared by IMAP and webmail
+	searches *search.Limiter // shared by IMAP, webmail and admins
 	created  atomic.Bool     // the protocol servers exist
 	serving  sync.WaitGroup  // the mail servers' Serve calls
 
@@ -188,7 +188,6 @@ func (n *Node) newServers() (err error) {
 	if err != nil {
 		return err
 	}
-	n.servers.searches = search.NewLimiter(0)
 	sm, im, pm, conns := smtpd.NewMetrics(), imapd.NewMetrics(), pop3d.NewMetrics(), n.conns
 	listeners := make(map[smtpd.Kind]serve.Config)
 	for _, k := range []smtpd.Kind{smtpd.MX, smtpd.Submission, smtpd.Submissions, smtpd.LMTP, smtpd.Devices} {

@@ -30,11 +30,13 @@ import (
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound/spam"
 	"github.com/covey-mail/covey/internal/calendar/meeting"
+	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/receiver"
 	"github.com/covey-mail/covey/junk"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/logon/history"
 	"github.com/covey-mail/covey/mailbox"
+	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/acme"
 	"github.com/covey-mail/covey/node/admin"
@@ -85,6 +87,9 @@ type Config struct {
 	Spam      *spam.Service
 	ACME      *acme.Service
 	Stats     *stats.Recorder
+
+	Searches     *search.Limiter // shared with IMAP and webmail
+	SearchMemory *memory.Budget  // for searches across accounts; unlimited if nil
 
 	Compaction compaction.Local      // what covey compact works on
 	Packing    func() *admin.Packing // the progress of this node; optional

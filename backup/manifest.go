@@ -30,6 +30,10 @@ const (
 	// optionsVersion has the same layout, and may have all of the above. It stops older versions, which would
 	// ignore what directory.LevelOptions adds, such as the services that an account is denied.
 	optionsVersion = 4
+
+	// rulesVersion has the same layout, and may have all of the above. It stops older versions, which would
+	// restore a cluster without its mail rules.
+	rulesVersion = 5
 )
 
 // Info describes a complete run.
@@ -69,6 +73,7 @@ type manifest struct {
 	collections    bool // this run, or one that it builds on, has a calendar or address book
 	domainSettings bool // a page of the directory has a domain with settings
 	options        bool // a page of the directory needs directory.LevelOptions
+	rules          bool // the directory has mail rules
 
 	object   string
 	degraded bool // one of the two copies in the object is corrupt
@@ -90,6 +95,8 @@ func (m *manifest) counters() []*int64 {
 func (m *manifest) encode() []byte {
 	var e listEncoder
 	switch {
+	case m.rules:
+		e.uint(rulesVersion)
 	case m.options:
 		e.uint(optionsVersion)
 	case m.domainSettings:
@@ -121,10 +128,13 @@ func (m *manifest) encode() []byte {
 func decodeManifest(b []byte) (*manifest, error) {
 	d := newListDecoder(b)
 	v := d.Uint()
-	if v < manifestVersion || v > optionsVersion {
+	if v < manifestVersion || v > rulesVersion {
 		return nil, fmt.Errorf("it has format %d, which %w", v, errTooNew)
 	}
-	m := &manifest{repository: d.String(), collections: v >= collectionsVersion, domainSettings: v >= domainSettingsVersion, options: v >= optionsVersion}
+	m := &manifest{
+		repository: d.String(), collections: v >= collectionsVersion, domainSettings: v >= domainSettingsVersion,
+		options: v >= optionsVersion, rules: v >= rulesVersion,
+	}
 	copy(m.Cluster[:], d.Raw(len(m.Cluster)))
 	m.Finished = time.UnixMicro(d.Int()).UTC()
 	for _, n := range m.counters() {

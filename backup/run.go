@@ -198,6 +198,7 @@ func (b *run) copyDirectory(ctx context.Context) error {
 	var pages *chunkWriter
 	copyPage := func(page *directory.Dump) error {
 		b.manifest.options = b.manifest.options || page.NeedsLevelOptions()
+		b.manifest.rules = b.manifest.rules || len(page.Rules) > 0
 		if page.Head == nil {
 			for i, e := range page.Audit { // the node may be older than this command
 				page.Audit[i] = e.Redacted()
@@ -229,6 +230,7 @@ func (b *run) copyDirectory(ctx context.Context) error {
 			b.manifest.Accounts = base.Accounts
 			b.manifest.domainSettings = base.domainSettings
 			b.manifest.options = b.manifest.options || base.options
+			b.manifest.rules = base.rules
 			return errUnchanged
 		}
 		return nil

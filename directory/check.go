@@ -85,6 +85,9 @@ func (s *State) checkTables(addresses addressCheck, report func(format string, a
 	if err := (routeStore{s}).check(report); err != nil {
 		return err
 	}
+	if err := (ruleStore{s}).check(report); err != nil {
+		return err
+	}
 	if err := (calendarStore{s}).check(report); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/mailrule"
 	"github.com/covey-mail/covey/internal/option"
 )
 
@@ -25,6 +26,7 @@ type Dump struct {
 	Audit    []AuditEntry    `json:"audit,omitempty"`
 
 	CalendarShares []CalendarShare `json:"calendar_shares,omitempty"` // these pages follow the Shares
+	Rules          []mailrule.Rule `json:"rules,omitempty"`           // these pages follow the Routes
 }
 
 // A DumpHead is the first page of a dump.
@@ -172,7 +174,7 @@ func (s *State) Dump(ctx context.Context, fn func(*Dump) error) error {
 	if err := fn(&Dump{Head: head}); err != nil {
 		return err
 	}
-	for _, read := range []func(*Dump) (bool, error){d.readDomains, d.readAccounts, d.readAliases, d.readShares, d.readCalendarShares, d.readRoutes, d.readAudit} {
+	for _, read := range []func(*Dump) (bool, error){d.readDomains, d.readAccounts, d.readAliases, d.readShares, d.readCalendarShares, d.readRoutes, d.readRules, d.readAudit} {
 		for more := true; more; {
 			var page Dump
 			if err = ctx.Err(); err == nil {
@@ -181,7 +183,7 @@ func (s *State) Dump(ctx context.Context, fn func(*Dump) error) error {
 			if err != nil {
 				return fmt.Errorf("dump directory: %w", err)
 			}
-			if len(page.Domains)+len(page.Accounts)+len(page.Aliases)+len(page.Shares)+len(page.CalendarShares)+len(page.Routes)+len(page.Audit) == 0 {
+			if len(page.Domains)+len(page.Accounts)+len(page.Aliases)+len(page.Shares)+len(page.CalendarShares)+len(page.Routes)+len(page.Rules)+len(page.Audit) == 0 {
 				continue
 			}
 			if err := fn(&page); err != nil {

@@ -160,6 +160,11 @@ func (s *Service) Load(ctx context.Context, d *Dump) error {
 			return err
 		}
 	}
+	for _, r := range d.Rules {
+		if err := r.Validate(); err != nil {
+			return covey.Errorf(covey.Corrupt, "load directory: rule %.80q: %v", r.Name, err)
+		}
+	}
 	for _, c := range splitPage(d) {
 		if err := s.proposeDumped(ctx, c); err != nil {
 			return fmt.Errorf("load directory: %w", err)
@@ -195,6 +200,9 @@ func splitPage(d *Dump) (list []Command) {
 		list = append(list, loadCalendarShares{part})
 	}
 	list = append(list, routePages(d.Routes)...)
+	for _, r := range d.Rules {
+		list = append(list, SetMailRule{Rule: r, Replace: true})
+	}
 	return append(list, adminPages(d)...)
 }
 

@@ -13,6 +13,7 @@ import (
 	"zombiezen.com/go/sqlite"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/mailrule"
 	"github.com/covey-mail/covey/internal/routing"
 )
 
@@ -47,6 +48,7 @@ type dumper struct {
 	shares      []Share
 	calendars   []CalendarShare
 	routes      []routing.Route
+	rules       []mailrule.Rule
 	lastAudit   uint64
 	endAudit    uint64 // inclusive
 
@@ -99,7 +101,7 @@ func (s *State) beginDump() (*dumper, *DumpHead, error) {
 	d := &dumper{
 		state: s, db: s.db, endAccount: m.nextAccount, shares: s.shares.all(), domainNames: make(map[int64]string, len(s.domains)),
 		oldKeys: make(map[int64][]DumpedKey), oldAccounts: make(map[covey.AccountID]*DumpedAccount), oldAliases: make(map[aliasKey]*DumpedAlias),
-		routes: s.routes.Load().All(), calendars: s.calendars.all(),
+		routes: s.routes.Load().All(), rules: s.rules.Load().Rules(), calendars: s.calendars.all(),
 	}
 	for name, domain := range s.domains {
 		d.domains = append(d.domains, namedDomain{name, domain})

@@ -35,6 +35,7 @@ const (
 	version21 = 21 // the finalization of an upgrade
 	version22 = 22 // the named options of domains, and application routes
 	version23 = 23 // hosted domains
+	version24 = 24 // mail rules
 
 	newestVersion = byte(len(versionFeatures) - 1)
 )
@@ -63,6 +64,7 @@ var versionFeatures = [...]feature.Feature{
 	version21: feature.Finalization,
 	version22: feature.Options,
 	version23: feature.Plans,
+	version24: feature.MailRules,
 }
 
 // Command types. They are stored in the log, so a combination of version and type is never reassigned.
@@ -151,6 +153,8 @@ const (
 	typeLoadDomainSettings  = 151
 	typeSetDomainOptions    = 152
 	typeReplaceText         = 170
+	typeSetMailRule         = 180
+	typeRemoveMailRule      = 181
 )
 
 // A commandFormat is the first two bytes of an encoded command.
@@ -265,6 +269,8 @@ var decoders = map[commandFormat]decoder{
 	{version22, typeSetDomainOptions}:    decoderOf(readSetDomainOptions),
 	{version23, typeAddDomain}:           decoderOf(readAddDomainWithOptions),
 	{version23, typeSetAccount}:          decoderOf(readSetAccountAt),
+	{version24, typeSetMailRule}:         decoderOf(readSetMailRule),
+	{version24, typeRemoveMailRule}:      decoderOf(readRemoveMailRule),
 }
 
 // Encode returns the form in which c is replicated and logged.

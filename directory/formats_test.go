@@ -11,7 +11,7 @@ import (
 func allSamples() []Command {
 	return slices.Concat(samples(), recoverySamples(), growSamples(), adminSamples(), consoleSamples(), shareSamples(), referenceSamples(), creatorSamples(), standbySamples(), listSamples(), invitationSamples(),
 		exceptionSamples(), creatorIDSamples(), routeSamples(), applicationSamples(), languageSamples(), calendarSamples(), domainSamples(), textSamples(), finalizeSamples(), optionSamples(),
-		hostingSamples(), quotaSamples())
+		hostingSamples(), quotaSamples(), mailRuleSamples())
 }
 
 // A command that an older node cannot decode would stop that node's replica.

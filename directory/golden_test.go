@@ -50,6 +50,7 @@ func TestLaterCommandsKeepTheirEncoding(t *testing.T) {
 		"commands-hosting.golden":   hostingSamples(),
 		"commands-quota.golden":     quotaSamples(),
 		"commands-route.golden":     routeSamples(),
+		"commands-rule.golden":      mailRuleSamples(),
 		"commands-lmtp.golden":      applicationSamples(),
 		"commands-language.golden":  languageSamples(),
 		"commands-calendar.golden":  calendarSamples(),

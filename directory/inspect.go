@@ -67,6 +67,7 @@ func (i Inspector) freeze(c *inspect.Copy) (*State, addressCheck) {
 
 	frozen := &State{meta: s.meta, cluster: s.cluster, texts: s.texts, admins: s.admins}
 	frozen.routes.Store(s.routes.Load())
+	frozen.rules.Store(s.rules.Load())
 	frozen.domains = maps.Clone(s.domains)
 	frozen.shares = &shareTable{rows: maps.Clone(s.shares.rows)}
 	frozen.calendars = &calendarTable{byOwner: calendarIndex[covey.AccountID]{}}

@@ -155,5 +155,6 @@ const LevelOptions = feature.LevelOptions
 // settings for hosting customers. Older versions would not enforce them.
 const LevelHosting = feature.LevelHosting
 
-// LevelRules adds the rules for incoming and outgoing mail, and the removal of messages across accounts.
+// LevelRules adds the rules for incoming and outgoing mail (directory command version 24), and the
+// removal of messages across accounts.
 const LevelRules = feature.LevelRules

@@ -47,6 +47,10 @@ func (s *State) reload() error {
 	if err != nil {
 		return err
 	}
+	rules, err := s.db.loadRules()
+	if err != nil {
+		return err
+	}
 	h := newCaches(s.cfg)
 	sums := make(quotaSums)
 	if err := s.db.loadAddresses(h.addresses, h.spellings, sums, m.accounts); err != nil {
@@ -73,6 +77,7 @@ func (s *State) reload() error {
 	s.admins, s.shares = admins, shares
 	s.calendars = calendars
 	s.routes.Store(routes)
+	s.rules.Store(rules)
 	s.hashes = runhash.History{}
 	s.hashes.Add(m.applied, m.hash)
 	s.changed = allEvents

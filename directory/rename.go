@@ -75,6 +75,9 @@ func (c RenameAccount) apply(s *State) (any, error) {
 	if err := (routeStore{s}).follow(a.Account); err != nil {
 		return nil, err
 	}
+	if err := (ruleStore{s}).follow(c); err != nil {
+		return nil, err
+	}
 	if err := s.touchAdmin(a.ID); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/internal/dryrun"
+	"github.com/covey-mail/covey/internal/mailrule"
 )
 
 // A Proposer submits commands to the directory's Raft group. It is implemented by replica.Host.
@@ -59,6 +60,8 @@ type Service struct {
 	accountCheck atomic.Pointer[func(context.Context) error] // see BeforeNewAccounts
 
 	hideColleagues bool
+
+	ruleCounts mailrule.Counts
 }
 
 // New returns a Service. It does no I/O.

@@ -165,6 +165,9 @@ func (db *database) verify(h snapshot.Header) error {
 		_, err = db.loadRoutes()
 	}
 	if err == nil {
+		_, err = db.loadRules()
+	}
+	if err == nil {
 		_, err = db.loadCalendars()
 	}
 	return err

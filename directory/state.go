@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/inspect"
+	"github.com/covey-mail/covey/internal/mailrule"
 	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/internal/routing"
@@ -58,7 +59,8 @@ type Config struct {
 type State struct {
 	cfg Config
 
-	routes atomic.Pointer[routing.Table] // replaced while mu is held
+	routes atomic.Pointer[routing.Table]  // replaced while mu is held
+	rules  atomic.Pointer[mailrule.Table] // replaced while mu is held
 
 	// mu guards the fields below it. It must also be held to modify the fields guarded by viewMu.
 	// Lock order: mu, then viewMu.
@@ -466,6 +468,7 @@ func (s *State) recover(replay func(after uint64, apply func([]seglog.Command) [
 	s.caches, s.hashes, s.admins, s.shares = temp.caches, temp.hashes, temp.admins, temp.shares
 	s.calendars = temp.calendars
 	s.routes.Store(temp.routes.Load())
+	s.rules.Store(temp.rules.Load())
 	s.changed = allEvents
 	return nil
 }

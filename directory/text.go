@@ -62,6 +62,9 @@ func (c SetText) apply(s *State) (any, error) {
 	if strings.HasPrefix(c.Name, routePrefix) {
 		return covey.Errorf(covey.Invalid, "the name %q is reserved for a route", c.Name), nil
 	}
+	if strings.HasPrefix(c.Name, rulePrefix) {
+		return covey.Errorf(covey.Invalid, "the name %q is reserved for a mail rule", c.Name), nil
+	}
 	if strings.HasPrefix(c.Name, calendarPrefix) {
 		return covey.Errorf(covey.Invalid, "the name %q is reserved for a calendar share", c.Name), nil
 	}
@@ -95,7 +98,7 @@ func (db *database) loadTexts() (map[string]string, error) {
 	texts := make(map[string]string)
 	const query = "SELECT name, value FROM text WHERE name NOT GLOB '" + routePrefix + "*'" +
 		" AND name NOT GLOB '" + calendarPrefix + "*' AND name NOT GLOB '" + domainPrefix + "*'" +
-		" AND name NOT GLOB '" + optionsPrefix + "*'"
+		" AND name NOT GLOB '" + optionsPrefix + "*' AND name NOT GLOB '" + rulePrefix + "*'"
 	err := db.query(query, nil, func(q *sqlite.Stmt) error {
 		texts[q.ColumnText(0)] = q.ColumnText(1)
 		return nil

@@ -173,6 +173,8 @@ func commandSubject(cmd directory.Command) string {
 		return "accounts"
 	case directory.SetRole, directory.SetShare, directory.RemoveShare, directory.RemoveToken:
 		return "access rights"
+	case directory.SetMailRule, directory.RemoveMailRule:
+		return "mail rules"
 	case directory.SetSettings:
 		return "settings"
 	}

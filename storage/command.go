@@ -254,9 +254,12 @@ type Expunge struct {
 	Retain      Retention
 }
 
-func (c Expunge) account() covey.AccountID          { return c.Account }
-func (Expunge) version() byte                       { return version1 }
-func (c Expunge) apply(m *machine, r *Result) error { return m.expunge(&c, r) }
+func (c Expunge) account() covey.AccountID { return c.Account }
+func (Expunge) version() byte              { return version1 }
+
+func (c Expunge) apply(m *machine, r *Result) error {
+	return m.expunge(&c, m.retainerFor(c.Account, c.Retain), r)
+}
 
 func (c Expunge) appendTo(b []byte) []byte {
 	b = appendTarget(append(b, typeExpunge), c.Account, c.Mailbox, c.UIDs)

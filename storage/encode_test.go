@@ -124,6 +124,9 @@ func samples() map[string]Command {
 		"undelete":           Undelete{Account: 5, IDs: []uint64{1, 300}, Time: noon, Quota: 7, MaxMailboxes: 10000},
 		"undelete-identical": Undelete{Account: 5, IDs: []uint64{1, 300}, Time: noon, Quota: 7, MaxMailboxes: 10000, KeepIdentical: true},
 		"undelete-to-inbox":  Undelete{Account: 5, IDs: []uint64{1, 300}, Time: noon, Quota: 7, MaxMailboxes: 10000, KeepIdentical: true, ToInbox: true},
+		"remove-messages":    RemoveMessages{Account: 5, Mailbox: 6, UIDs: []UIDRange{{1, 300}}, Time: noon, Removal: Removal{1 << 63, true}},
+		"hide-retained":      HideRetained{Account: 5, IDs: []uint64{1, 300}, Removal: Removal{ID: 7}},
+		"undo-removal":       UndoRemoval{Account: 5, IDs: []uint64{1, 300}, Time: noon, Removal: Removal{7, true}},
 		"purge":              Purge{IDs: []uint64{1, 300}},
 		"import-mailbox":     ImportMailbox{Account: 5, Name: "a/ü", Use: Sent, UIDValidity: 1<<32 - 1, UIDNext: 300, ModSeq: 1 << 40, Time: noon, Most: 1000, Replace: true},
 		"import": Import{

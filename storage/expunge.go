@@ -12,24 +12,19 @@ const (
 	keepRuns = 512
 )
 
-func (m *machine) expunge(c *Expunge, r *Result) error {
+// expunge passes the messages to k, which may be nil.
+func (m *machine) expunge(c *Expunge, k *retainer, r *Result) error {
 	c.Mailbox = m.renumbered(c.Account, c.Mailbox) // undoes a copy that a move interrupted
 	mb, err := m.find(c.Account, c.Mailbox)
 	if err != nil {
 		return err
 	}
+	defer k.finish()
 	in := m.span(mb, c.UIDs)
 	in.onlyDeleted = c.OnlyDeleted
-	m.expungeSpan(mb, in, m.retainerFor(c.Account, c.Retain), r)
-	return nil
-}
-
-// expungeSpan removes the messages of a span, and finishes k, which may be nil.
-func (m *machine) expungeSpan(mb *mailbox, in span, k *retainer, r *Result) {
-	defer k.finish()
 	for len(in.uids) > 0 {
 		for _, msg := range m.messagesToDelete(mb, &in, k) {
-			if in.onlyDeleted && msg.Flags.System&covey.Deleted == 0 {
+			if c.OnlyDeleted && msg.Flags.System&covey.Deleted == 0 {
 				continue
 			}
 			r.UIDs = appendUID(r.UIDs, msg.UID)
@@ -40,6 +35,7 @@ func (m *machine) expungeSpan(mb *mailbox, in span, k *retainer, r *Result) {
 		r.ModSeq = m.nextModSeq(mb)
 		m.recordExpunged(mb, r.UIDs)
 	}
+	return nil
 }
 
 // messagesToDelete returns the next batch of a span, with all that a retainer needs if there is one.

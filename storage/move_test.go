@@ -13,6 +13,7 @@ func FuzzMoveRows(f *testing.F) {
 	for _, row := range []movedRow{
 		movedExpunge{1, []UIDRange{{1, 5}}}, &movedMessage{mailbox: 1, Message: message}, &movedMailbox{Mailbox: Mailbox{ID: 1, Name: Inbox, UIDNext: 1}},
 		movedAccount{5, []string{"Junk"}, []string{Inbox}}, formerValue{owner: 1}, &movedRetained{Retained: Retained{ID: 1, Mailbox: 1, Message: message}},
+		&movedRetained{Retained: Retained{ID: 1, Mailbox: 1, Message: message, Removal: Removal{ID: 7}}},
 		&movedRecord{Kind: ReplyRecord, Key: "a"}, movedDelivery{&delivery{hash: [16]byte{1}, placed: []Placed{{Mailbox: 1}}}},
 		&movedOutgoing{OutgoingMessage: OutgoingMessage{Number: 9, Recipients: make([]OutgoingRecipient, 1)}},
 	} {

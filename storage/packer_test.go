@@ -371,6 +371,7 @@ func TestCorruptPack(t *testing.T) {
 		for _, c := range []Command{
 			Copy{Account: 1, Mailbox: 1, UIDs: all}, Expunge{Account: 1, Mailbox: 1, UIDs: all, Retain: retain},
 			DeleteMailbox{Account: 1, Name: Inbox, Retain: retain}, RenameMailbox{Account: 1, From: "inbox"},
+			RemoveMessages{Account: 1, Mailbox: 1, UIDs: all},
 		} {
 			wantCorrupt(fmt.Sprintf("%T", c), CheckPacksFor(p.s, c))
 		}

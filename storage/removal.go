@@ -85,17 +85,12 @@ func (c RemoveMessages) apply(m *machine, r *Result) error {
 	if c.Removal.ID == 0 || c.Time.IsZero() {
 		return covey.Errorf(covey.Invalid, "removal without an ID or a time")
 	}
-	mb, err := m.find(c.Account, m.renumbered(c.Account, c.Mailbox))
-	if err != nil {
-		return err
-	}
-	if mb.Use == Collection {
+	if mb := m.t.mailbox(m.renumbered(c.Account, c.Mailbox)); mb != nil && mb.Use == Collection {
 		return covey.Errorf(covey.Invalid, "mailbox %d does not hold mail", mb.ID)
 	}
 	k := m.newRetainer(c.Account, Retention{Time: c.Time, Copies: true})
 	k.removal = c.Removal
-	m.expungeSpan(mb, m.span(mb, c.UIDs), k, r)
-	return nil
+	return m.expunge(&Expunge{Account: c.Account, Mailbox: c.Mailbox, UIDs: c.UIDs}, k, r)
 }
 
 // HideRetained marks messages that the user has already deleted, or purges them if Removal.ID is 0. It

@@ -40,11 +40,15 @@ func (w *model) move(rt *rapid.T) {
 		return list
 	}
 	before := mailboxes()
+	removed := len(removedOf(w.t, w.state, a))
 	usage, _ := w.state.Account(a)
 	accountMove{rt, a, w.next(), here, there}.run()
 	accountMove{rt, a, w.next(), there, here}.run()
 	if now, err := w.state.Account(a); err != nil || now.Messages != usage.Messages {
 		rt.Fatalf("account %d had %d messages, and now has %d: %v", a, usage.Messages, now.Messages, err)
+	}
+	if now := len(removedOf(w.t, w.state, a)); now != removed {
+		rt.Fatalf("account %d had %d removed messages, and now has %d", a, removed, now)
 	}
 	if d := cmp.Diff(before, mailboxes()); d != "" {
 		rt.Fatalf("mailboxes of account %d (-before +after):\n%s", a, d)

@@ -15,6 +15,7 @@ import (
 // A retainedDump holds everything that a RetainedReader returns.
 type retainedDump struct {
 	Entries, Newest, Oldest []storage.Retained
+	Removed                 []storage.Retained
 	Totals                  []storage.RetainedTotal
 	Accounts                []covey.AccountID
 }
@@ -36,6 +37,11 @@ func dumpRetained(t testing.TB, state storage.State) (d retainedDump) {
 		d.Totals = append(d.Totals, total)
 		d.Entries = append(d.Entries, retainedOf(t, state, storage.RetainedQuery{Account: a, Kind: storage.RetainedAll})...)
 		d.Newest = append(d.Newest, retainedOf(t, state, storage.RetainedQuery{Account: a, Newest: true})...)
+	}
+	for a := range covey.AccountID(numAccounts) {
+		// An account that is being moved cannot be read. Oldest has its entries.
+		page, _ := state.Retained(storage.RetainedQuery{Account: a + 1, Removed: true, Newest: true, Limit: 1000})
+		d.Removed = append(d.Removed, page...)
 	}
 	return d
 }
@@ -244,13 +250,15 @@ func (w *model) drawRetention(rt *rapid.T, a covey.AccountID) storage.Command {
 	if err != nil || len(boxes) == 0 {
 		return w.deliver(rt)
 	}
-	switch box := rapid.SampledFrom(boxes).Draw(rt, "mailbox"); rapid.IntRange(0, 5).Draw(rt, "retention") {
+	switch box := rapid.SampledFrom(boxes).Draw(rt, "mailbox"); rapid.IntRange(0, 8).Draw(rt, "retention") {
 	case 0:
 		return storage.Purge{IDs: ids}
 	case 1:
 		return storage.DeleteMailbox{Account: a, Name: box.Name, Retain: retain}
 	case 2, 3:
 		return storage.Expunge{Account: a, Mailbox: box.ID, UIDs: w.uids(rt), Retain: retain}
+	case 4, 5, 6:
+		return w.drawRemoval(rt, a, box.ID, ids)
 	}
 	return storage.Undelete{Account: a, IDs: ids, Time: w.now, Quota: rapid.SampledFrom([]int64{0, 0, 50}).Draw(rt, "quota")}
 }

@@ -89,6 +89,7 @@ func sections() []section {
 		{"conversations", testConversations}, {"conversation cleanup", testConversationCleanup}, {"describe", testDescribe}, {"recent", testSaveRecent},
 		{"retention", testRetention}, {"retained folders", testRetainedFolders}, {"retention limits", testRetentionLimits},
 		{"identical retained messages", testRetainedTwins},
+		{"removal", testRemoval}, {"removal and deleted mail", testRemovalAndDeletedMail}, {"removal and folders", testRemovalAndFolders},
 		{"snoozes", testSnoozes},
 		{"import", testImport}, {"adoption", testAdoption}, {"renew validity", testRenewValidity}, {"fingerprints", testFingerprints}, {"account pages", testAccountPages},
 		{"account changes", testAccountChanges}, {"backup mark", testBackupMark},

@@ -14,6 +14,9 @@ import (
 // Inventory reads the existing and deleted messages of an account that include selects, so that the
 // caller can find out which messages the account already has. The function may adjust the Copy, and
 // may clear the message's Prefix to compare only its body.
+//
+// A message that an administrator removed is passed to include as a deleted one, but is listed as an
+// existing one. No restore, import or copy then stores it again while the removal can be undone.
 func (c *Client) Inventory(ctx context.Context, a Account, include func(*storage.Message, *inventory.Copy) bool) (*inventory.Inventory, error) {
 	listing, err := c.Folders(ctx, a)
 	if err != nil {
@@ -32,9 +35,12 @@ func (c *Client) Inventory(ctx context.Context, a Account, include func(*storage
 		messages, copies = messages[:0], copies[:0]
 		return err
 	}
-	add := func(m *storage.Message, found inventory.Copy) error {
+	add := func(m *storage.Message, found inventory.Copy, isRemoved bool) error {
 		if !include(m, &found) {
 			return nil
+		}
+		if isRemoved {
+			found.Deleted = inventory.Deleted{}
 		}
 		if messages, copies = append(messages, *m), append(copies, found); len(messages) < pagesize.Of(pageMessages) {
 			return nil
@@ -45,27 +51,29 @@ func (c *Client) Inventory(ctx context.Context, a Account, include func(*storage
 		if box.ID == 0 || box.NoSelect || box.Messages == 0 {
 			continue
 		}
-		err := c.Messages(ctx, a, box.ID, 0, func(m *storage.Message) error { return add(m, inventory.Copy{Folder: box.Name, UID: m.UID}) })
+		err := c.Messages(ctx, a, box.ID, 0, func(m *storage.Message) error { return add(m, inventory.Copy{Folder: box.Name, UID: m.UID}, false) })
 		if err != nil && !errors.Is(err, covey.NotFound) { // the folder may just have been deleted
 			return nil, err
 		}
 	}
-	err = c.EachRetained(ctx, a, storage.RetainedFilter{}, func(list []storage.Retained) error {
+	addRetained := func(list []storage.Retained) error {
 		for _, e := range list {
 			if e.IsFolder() {
 				continue
 			}
 			deleted := inventory.Deleted{Entry: e.ID, Body: e.Message.Body, BodySize: e.Message.Size - int64(len(e.Message.Prefix))}
-			if err := add(&e.Message, inventory.Copy{Folder: e.Folder, Deleted: deleted}); err != nil {
+			if err := add(&e.Message, inventory.Copy{Folder: e.Folder, Deleted: deleted}, e.IsRemoved()); err != nil {
 				return err
 			}
 		}
 		return nil
-	})
-	if err == nil {
-		err = flush()
 	}
-	return v, err
+	for _, f := range []storage.RetainedFilter{{}, {Removed: true}} {
+		if err := c.EachRetained(ctx, a, f, addRetained); err != nil {
+			return v, err
+		}
+	}
+	return v, flush()
 }
 
 // Digests reads messages of a shard and returns their digests. The digest of a message that is corrupt

@@ -12,19 +12,25 @@ import (
 // Retained returns a page of an account's deleted messages and folders, in order of deletion. The
 // page starts after the entry with the given ID, and is empty at the end.
 func (c *Client) Retained(ctx context.Context, a Account, after uint64) ([]storage.Retained, error) {
-	p, _, err := query[page[storage.Retained]](ctx, c, a.Shard, opRetained, storage.RetainedQuery{Account: a.ID, After: after, Limit: pagesize.Of(storage.MaxRetainedIDs)})
+	return retainedPage(ctx, c, a, storage.RetainedQuery{After: after, Limit: pagesize.Of(storage.MaxRetainedIDs)})
+}
+
+func retainedPage(ctx context.Context, c *Client, a Account, q storage.RetainedQuery) ([]storage.Retained, error) {
+	q.Account = a.ID
+	p, _, err := query[page[storage.Retained]](ctx, c, a.Shard, opRetained, q)
 	return p.Items, err
 }
 
 // EachRetained calls fn with each batch of the entries that the filter selects. Entries that are
 // deleted during the call are left out, so it ends even if a client deletes whatever fn recovers.
 func (c *Client) EachRetained(ctx context.Context, a Account, f storage.RetainedFilter, fn func([]storage.Retained) error) error {
-	newest, _, err := query[page[storage.Retained]](ctx, c, a.Shard, opRetained, storage.RetainedQuery{Account: a.ID, Newest: true, Limit: 1})
-	if err != nil || len(newest.Items) == 0 {
+	// An older node ignores Removed, and returns deleted mail that the filter then rejects.
+	newest, err := retainedPage(ctx, c, a, storage.RetainedQuery{Newest: true, Limit: 1, Removed: f.Removed})
+	if err != nil || len(newest) == 0 {
 		return err
 	}
-	for after, last := uint64(0), newest.Items[0].ID; after < last; {
-		list, err := c.Retained(ctx, a, after)
+	for after, last := uint64(0), newest[0].ID; after < last; {
+		list, err := retainedPage(ctx, c, a, storage.RetainedQuery{After: after, Limit: pagesize.Of(storage.MaxRetainedIDs), Removed: f.Removed})
 		if err != nil || len(list) == 0 {
 			return err
 		}

@@ -149,12 +149,19 @@ func (v *Verifier) findCopies(ctx context.Context) error {
 			err = account.Messages(ctx, f, func(m *transfer.Message) error { return v.read(m, v.found) })
 		}
 	}
+	if err == nil { // Copy does not store a message again that an administrator has removed
+		err = v.findRetained(ctx, storage.RetainedFilter{Removed: true})
+	}
 	if err != nil || v.Compare != SameDelivery {
 		return err
 	}
-	return v.Mail.EachRetained(ctx, v.To, storage.RetainedFilter{}, func(list []storage.Retained) (err error) {
+	return v.findRetained(ctx, storage.RetainedFilter{})
+}
+
+func (v *Verifier) findRetained(ctx context.Context, f storage.RetainedFilter) error {
+	return v.Mail.EachRetained(ctx, v.To, f, func(list []storage.Retained) (err error) {
 		for _, e := range list {
-			if m := e.Message; err == nil && !e.IsFolder() && v.sizes.Has(m.Size) {
+			if m := e.Message; err == nil && !e.IsFolder() && strings.HasPrefix(e.Folder, v.Below) && v.sizes.Has(m.Size) {
 				err = v.Mail.Bodies(ctx, v.To.Shard, []covey.BodyID{m.Body}, func(_ covey.BodyID, r io.Reader) error {
 					return v.sum(m.Date, m.Prefix, r, v.found)
 				})

@@ -171,6 +171,9 @@ func (s *shardMerge) run(ctx context.Context) error {
 		if err := s.mergeObjects(ctx, f.Account); err != nil {
 			return err
 		}
+		if err := s.noteRemovals(ctx, f.Account); err != nil {
+			return err
+		}
 		return s.noteChanges(ctx, f.Account)
 	})
 	if err != nil {

@@ -108,7 +108,8 @@ func (s *Service) DeletedAccounts(ctx context.Context, r admin.DeletedAccountsRe
 	return list, nil
 }
 
-// PurgeDeleted permanently deletes an account's deleted mail.
+// PurgeDeleted permanently deletes an account's deleted mail. For an operator, that includes the mail that
+// an administrator has removed, because this is how an account's data is erased.
 func (s *Service) PurgeDeleted(ctx context.Context, r admin.DeletedRequest) (admin.DeletedTotal, error) {
 	a, filter, err := s.selectDeleted(ctx, r)
 	if err != nil {
@@ -116,7 +117,7 @@ func (s *Service) PurgeDeleted(ctx context.Context, r admin.DeletedRequest) (adm
 	}
 	var total storage.RetainedTotal
 	client := transfer.NewClient(s.cfg.Transfer)
-	err = client.EachRetained(ctx, a, filter, func(list []storage.Retained) error {
+	purge := func(list []storage.Retained) error {
 		if err := autosave.Drop(ctx, client, a, list); err != nil {
 			return err
 		}
@@ -125,7 +126,14 @@ func (s *Service) PurgeDeleted(ctx context.Context, r admin.DeletedRequest) (adm
 		}
 		_, err := applyOne(ctx, client, a.Shard, storage.Purge{IDs: storage.RetainedIDs(list)})
 		return err
-	})
+	}
+	err = client.EachRetained(ctx, a, filter, purge)
+	byDomainAdmin := s.cfg.IsDomainAdmin != nil && s.cfg.IsDomainAdmin(ctx)
+	if err == nil && !byDomainAdmin {
+		removed := filter
+		removed.Removed = true
+		err = client.EachRetained(ctx, a, removed, purge)
+	}
 	purged := describeTotal(total)
 	if err == nil && filter.Folder == "" {
 		purged.Objects, err = purgeObjects(ctx, transfer.Objects{Client: client, Account: a}, filter)

@@ -27,7 +27,8 @@ type Config struct {
 	Recovered  func(context.Context, directory.Account)    // called after a removed account has returned
 	IsExternal func(context.Context, covey.Address) bool   // whether the account database has the account
 
-	// IsDomainAdmin reports whether an address must not refer to the accounts of its domain's former owners.
+	// IsDomainAdmin reports whether an address must not refer to the accounts of its domain's former owners,
+	// and whether a purge must leave the mail that an administrator has removed.
 	IsDomainAdmin func(context.Context) bool
 
 	// InheritHold passes an operator's hold on an address to the account that Undelete has revived there.

@@ -34,6 +34,7 @@ type auditCall struct {
 	entry  directory.AuditEntry
 	fields map[string]string
 	shard  covey.ShardID // for a change to the outbound queue
+	first  bool          // it asks for the first page, so it continues no series
 
 	// guard is the directory.Actor's RolesVersion. It is set for domain admins, whose permission
 	// depends on the roles of other accounts.
@@ -41,6 +42,9 @@ type auditCall struct {
 }
 
 func (s *Server) newAuditCall(c Caller, operation string, fields map[string]string) *auditCall {
+	if isMailAccess(operation) {
+		addScope(fields, c)
+	}
 	e := directory.AuditEntry{
 		Call:      rand.Int64(),
 		Time:      time.Now(),
@@ -194,11 +198,19 @@ func auditFields(s *Server, req any) map[string]string {
 			continue
 		}
 		fields[name] = "(not logged)"
-		if isLoggable(name) && isFlat(value) {
+		if _, isRule := req.(admin.RuleRequest); isRule {
+			fields[name] = auditPattern(text)
+		} else if isLoggable(name) && isFlat(value) {
 			fields[name] = clip(redact.Field(name, text), maxAuditValue)
 		}
 	}
 	switch r := req.(type) {
+	case admin.MailSearchRequest:
+		return queryFields(r.MailQuery)
+	case admin.MailRemoveRequest:
+		return removalFields(r)
+	case admin.MailUndoRequest:
+		return undoFields(r)
 	case admin.OutgoingRequest: // they differ within a series
 		delete(fields, "shard")
 		delete(fields, "after")
@@ -294,8 +306,12 @@ func encodeFields(fields map[string]string) string {
 		for name, value := range fields {
 			fields[name] = clip(value, limit)
 		}
-		if b, err := json.Marshal(fields); err == nil && len(b) <= directory.MaxAuditRequest {
-			return string(b)
+		var b strings.Builder
+		enc := json.NewEncoder(&b)
+		enc.SetEscapeHTML(false) // six bytes for each < would let a query push its own end out of the entry
+		_ = enc.Encode(fields)   // strings cannot fail
+		if text := strings.TrimSpace(b.String()); len(text) <= directory.MaxAuditRequest {
+			return text
 		}
 	}
 	return ""

@@ -44,10 +44,11 @@ type auditCaller struct{ who, via string }
 type seriesKey struct {
 	auditCaller
 	operation string
+	request   string // only of searches and undos, of which an admin can run several at once
 }
 
 // A series is one command that the caller sends as many requests: a change to the queue of each
-// shard, the polling of a node's move, or the messages of an import.
+// shard, the polling of a node's move, the messages of an import, or the pages of a search or an undo.
 type series struct {
 	*auditCall
 
@@ -69,7 +70,7 @@ const queueChangePrefix = "queue.mail."
 
 // isSeries reports whether callers send an operation as a series of requests.
 func isSeries(operation string) bool {
-	return strings.HasPrefix(operation, queueChangePrefix) ||
+	return strings.HasPrefix(operation, queueChangePrefix) || operation == admin.MailSearch || operation == admin.MailUndo ||
 		slices.Contains([]string{admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, transferOperation}, operation)
 }
 
@@ -114,11 +115,14 @@ func (a *auditState) admitLocked(call *auditCall) error {
 func (a *auditState) join(call *auditCall) (*series, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	key := seriesKey{auditCaller{call.entry.Who, call.entry.Via}, call.entry.Operation}
+	key := seriesKey{auditCaller: auditCaller{call.entry.Who, call.entry.Via}, operation: call.entry.Operation}
+	if isMailAccess(key.operation) {
+		key.request = call.entry.Request
+	}
 	now := call.entry.Time
 	maps.DeleteFunc(a.series, func(_ seriesKey, r *series) bool { return now.Sub(r.used) > seriesTimeout })
 	r := a.series[key]
-	if r == nil || !sameCommand(r.entry, call.entry) || slices.Contains(r.failedShards, call.shard) {
+	if r == nil || call.first || !sameCommand(r.entry, call.entry) || slices.Contains(r.failedShards, call.shard) {
 		if err := a.admitLocked(call); err != nil {
 			return nil, err
 		}

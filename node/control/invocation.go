@@ -64,9 +64,14 @@ func (in *invocation) run(ctx context.Context, req any, op func(context.Context)
 	if in.caller.Role == admin.DomainAdmin {
 		call.guard = in.rolesVersion
 	}
-	if queue, ok := req.(admin.OutgoingRequest); ok {
-		call.shard = queue.Shard
-		call.entry.Operation = clip(queueChangePrefix+redact.URL(string(queue.Change)), directory.MaxAuditField)
+	switch r := req.(type) {
+	case admin.OutgoingRequest:
+		call.shard = r.Shard
+		call.entry.Operation = clip(queueChangePrefix+redact.URL(string(r.Change)), directory.MaxAuditField)
+	case admin.MailSearchRequest:
+		call.first = r.After == ""
+	case admin.MailUndoRequest:
+		call.first = r.After == ""
 	}
 	err := in.s.audited(ctx, in.access, call, op)
 	if errors.As(err, new(secure.IncompleteError)) { // a failure for the audit log, but the caller needs the report

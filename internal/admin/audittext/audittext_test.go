@@ -29,6 +29,12 @@ func TestSentence(t *testing.T) {
 		{admin.TokenCreate, "", "ci", fields{"name": "ci", "role": "operator", "expires": "2027-01-02T03:04:05Z"}, "Created the API token ci (expires: 2 Jan 2027, 03:04 UTC; role: operator)."},
 		{admin.NodeDrain, "started", "b", fields{"node": "b", "undo": "false"}, "Began to drain node b."},
 		{"queue.limit", "", "", fields{"receiver": "gmail.com", "per_hour": "600"}, "Changed the limits for mail to gmail.com (per hour: 600)."},
+		{admin.RuleAdd, "", "big", fields{"name": "big", "accounts": `["a@x.test","b@x.test"]`, "larger": "1048576", "action": "junk"}, "Saved the rule big (accounts: a@x.test, b@x.test; action: junk; larger than: 1.0 MiB)."},
+		{admin.MailSearch, "", "", fields{"query": `["true"] {target}`, "all": "true"}, `Searched all accounts for “["true"] {target}”.`},
+		{admin.MailSearch, "failed: invalid", ann, fields{"query": "true", "address": ann}, "Tried to search ann@example.org for “true”."},
+		{admin.MailRemove, "", ann, fields{"query": "a", "selected": "2"}, "Requested the removal from ann@example.org of mail that matches “a” (messages selected: 2)."},
+		{"mail.remove.result", "", "", fields{"query": "a", "all": "true", "messages": "2", "removal": "r1"}, "Removed 2 messages matching “a” from all accounts (removal ID: r1)."},
+		{"mail.undo.result", "", "", fields{"messages": "1", "removal": "r1"}, "Restored 1 message of the removal r1."},
 		{"console.login", "", ann, nil, "Logged in to the console."},
 		{"user.water-plants", "", ann, fields{"address": ann, "room_names": `["a","b"]`, "code": notLogged}, "Ran “user water plants” for ann@example.org (room names: a, b)."},
 	} {

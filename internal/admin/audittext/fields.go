@@ -64,12 +64,16 @@ func label(field string) string {
 	special := map[string]string{
 		"noPassword": "without a password", "forward": "forwarding", "targets": "delivers to", "at": "time of day", "list_id": "List-Id",
 		"client_id": "client ID", "id": "ID", "untried": "without a test", "remove_second_factor": "turn off two-factor authentication",
+		"removal": "removal ID", "selected": "messages selected", "helo": "HELO", "larger": "larger than",
 	}
 	return cmp.Or(special[field], strings.ReplaceAll(field, "_", " "))
 }
 
 // formatValue returns a logged value as people read it, or "" if it says nothing.
 func formatValue(field, value string) string {
+	if field == "query" || field == "removal" || field == "text" { // free text, even if it looks like a list or a time
+		return value
+	}
 	if n, err := strconv.ParseInt(value, 10, 64); err == nil {
 		if text, ok := formatNumber(field, n); ok {
 			return text
@@ -90,7 +94,7 @@ func formatValue(field, value string) string {
 		return t.UTC().Format("2 Jan 2006, 15:04 UTC")
 	}
 	switch {
-	case field == "accounts": // of an import
+	case field == "accounts" && !strings.HasPrefix(value, `["`): // of an import
 		return strings.ReplaceAll(value, " ", ", ")
 	case value == "true":
 		return "yes"
@@ -113,8 +117,10 @@ func formatNumber(field string, n int64) (string, bool) {
 		return "default", true
 	case limit && n == 0:
 		return "unlimited", true
-	case field == "quota" || field == "bytes":
+	case field == "quota" || field == "bytes" || field == "larger":
 		return bytesize.Format(n), true
+	case field == "messages":
+		return textclean.Plural(n, "message"), true
 	case field == "rate":
 		return bytesize.Format(n) + " per second", true
 	case field == "every" && n > 0 && n < 1<<32:

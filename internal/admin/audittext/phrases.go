@@ -103,6 +103,17 @@ func mailPhrases() []phrase {
 		{"deleted.purge-early", "purge deleted mail early to free disk space"},
 		{"mail.write", "import or restore mail"},
 
+		{"mail.search all", "search {target|all accounts} for “{query}”"},
+		{"mail.search", "search {target} for “{query}”"},
+		{"mail.remove all", "request the removal from {target|all accounts} of mail that matches “{query}”"},
+		{"mail.remove", "request the removal from {target} of mail that matches “{query}”"},
+		{"mail.remove.result all", "remove {messages} matching “{query}” from {target|all accounts}"},
+		{"mail.remove.result", "remove {messages} matching “{query}” from {target}"},
+		{"mail.undo", "request that the removal {removal} be undone"},
+		{"mail.undo.result", "restore {messages} of the removal {removal}"},
+		{"rule.add", "save the rule {target}"},
+		{"rule.remove", "remove the rule {target}"},
+
 		{"spam.train", "train the spam filter on the mail of {target}"},
 		{"spam.learn", "train the spam filter on the mail of {target|all accounts}"},
 		{"spam.reset", "reset the spam filter of {target|the cluster}"},

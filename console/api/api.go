@@ -82,6 +82,8 @@ func New(cfg Config) *Server {
 	s.addInvitations()
 	s.addRoles()
 	mailRoutes{s}.register()
+	mailRules{s}.register()
+	storedMail{s}.register()
 	s.addSessions()
 	s.addSecure()
 	lockouts{s}.register()

@@ -118,7 +118,7 @@ func TestReadBody(t *testing.T) {
 		http.StatusBadRequest:            iotest.ErrReader(io.ErrUnexpectedEOF),
 	} {
 		w := httptest.NewRecorder()
-		if readBody(w, httptest.NewRequest(http.MethodPost, "/", body)) {
+		if readBody(w, httptest.NewRequest(http.MethodPost, "/", body), maxBody) {
 			t.Errorf("a body that should cause %d is accepted", status)
 		}
 		checkProblem(t, w, status)

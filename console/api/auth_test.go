@@ -117,7 +117,9 @@ func (r testRequest) under(prefixes ...string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(path, p) })
 }
 
-func (r testRequest) operatorOnly() bool { return r.under("/nodes", "/cluster", "/backups", "/tokens") }
+func (r testRequest) operatorOnly() bool {
+	return r.under("/nodes", "/cluster", "/backups", "/tokens", "/rules")
+}
 
 // requests returns a request for every route in the OpenAPI document, so that a new route is tested too.
 func (a *testAPI) requests() (list []testRequest) {
@@ -125,6 +127,8 @@ func (a *testAPI) requests() (list []testRequest) {
 		"create_account":     `{"address":"new@rival.example","password":"a long password"}`,
 		"create_alias":       `{"address":"new@rival.example","targets":["ann@own.example"]}`,
 		"import_accounts":    `{"file":"Email,Name\nnew@rival.example,New\n"}`,
+		"search_mail":        `{"query":"invoice","domain":"rival.example"}`,
+		"remove_mail":        `{"query":"invoice","account":"ann@rival.example","refs":["x"]}`,
 		"move_account":       `{"shard":1}`,
 		"leave":              `{"disable":true}`,
 		"change_accounts":    `{"action":"disable","addresses":["ann@rival.example"]}`,
@@ -271,8 +275,8 @@ func TestDomainAdminCannotReachOtherDomains(t *testing.T) {
 			}
 			continue
 		}
-		// The queue routes select messages instead of rejecting requests; see TestAPIRoles in node/nodetest.
-		if !r.under("/queue") && (!r.reads() || r.operatorOnly() || r.under("/admins", "/settings", "/spam") || strings.Contains(r.request, "rival")) {
+		// These routes select messages instead of rejecting requests; see TestAPIRoles in node/nodetest.
+		if !r.under("/queue", "/mail/undo") && (!r.reads() || r.operatorOnly() || r.under("/admins", "/settings", "/spam") || strings.Contains(r.request, "rival")) {
 			a.want(http.StatusForbidden, own, r.request, r.body)
 		}
 	}

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	maxBody = 256 << 10 // bytes
+	maxBody      = 256 << 10 // bytes
+	maxLargeBody = 8 << 20   // bytes; as on the admin socket
 
 	// Pending requests include those that wait for authentication or for their turn. The listener's
 	// connection limit does not bound them, because HTTP/2 allows many per connection.
@@ -94,17 +95,17 @@ func setWriteDeadline(w http.ResponseWriter, d time.Duration) {
 }
 
 // readBody replaces the request's body with a copy in memory, or responds with an error.
-func readBody(w http.ResponseWriter, r *http.Request) bool {
+func readBody(w http.ResponseWriter, r *http.Request, limit int64) bool {
 	conn := http.NewResponseController(w)
 	_ = conn.SetReadDeadline(time.Now().Add(bodyTimeout)) // if this fails, so does the read
 	var b []byte
 	var err error
-	if r.ContentLength <= maxBody {
-		b, err = io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	if r.ContentLength <= limit {
+		b, err = io.ReadAll(io.LimitReader(r.Body, limit+1))
 	}
 	switch {
-	case r.ContentLength > maxBody || len(b) > maxBody:
-		Reject(w, r, http.StatusRequestEntityTooLarge, fmt.Sprintf("The request body is larger than %d bytes.", maxBody))
+	case r.ContentLength > limit || int64(len(b)) > limit:
+		Reject(w, r, http.StatusRequestEntityTooLarge, fmt.Sprintf("The request body is larger than %d bytes.", limit))
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		Reject(w, r, http.StatusRequestTimeout, "The request body did not arrive in time.")
 	case err != nil:

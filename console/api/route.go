@@ -27,6 +27,15 @@ type route struct {
 
 	status int  // on success; the default is 200, or 204 without a body
 	long   bool // it copies mail, which can take hours
+	large  bool // its body can have a message or a long list; only for routes that need an operator
+}
+
+// bodyLimit returns the size limit of a request's body, in bytes.
+func (rt route) bodyLimit() int64 {
+	if rt.large {
+		return maxLargeBody
+	}
+	return maxBody
 }
 
 // Response types.
@@ -67,7 +76,7 @@ func (rt route) operation(s *Server) huma.Operation {
 	method, path, _ := strings.Cut(rt.pattern, " ")
 	return huma.Operation{
 		Method: method, Path: basePath + path, OperationID: rt.id, Summary: rt.summary, Tags: []string{strings.Split(path, "/")[1]},
-		DefaultStatus: rt.status, BodyReadTimeout: -1, // see readBody
+		DefaultStatus: rt.status, BodyReadTimeout: -1, MaxBodyBytes: -1, // see readBody
 		Middlewares: huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) { s.admit(rt, ctx, next) }},
 	}
 }
@@ -93,7 +102,7 @@ func (s *Server) admit(rt route, hc huma.Context, next func(huma.Context)) {
 		return
 	}
 	defer class.release()
-	if !readBody(w, r) {
+	if !readBody(w, r, rt.bodyLimit()) {
 		return
 	}
 	setWriteDeadline(w, class.timeout)

@@ -6,7 +6,8 @@
 package mailscan
 
 import (
-	"cmp"
+	"crypto/rand"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -45,9 +46,12 @@ func Search(call func(admin.MailSearchRequest) (admin.MailMatches, error), q adm
 	}
 }
 
-// Remove removes the matches in batches, under one ID. It sets req.Refs. It returns an error only if the
-// first batch was rejected, so that nothing has been removed.
+// Remove removes the matches in batches, under req.ID or a new ID. It sets req.Refs. It returns an error
+// only if the first batch was rejected, so that nothing has been removed.
 func Remove(call func(admin.MailRemoveRequest) (admin.MailRemoval, error), req admin.MailRemoveRequest, matches []admin.MailMatch) (admin.MailRemoval, error) {
+	if req.ID == "" && !req.Permanent {
+		req.ID = newID() // an ID from the node would be lost with its response
+	}
 	var all admin.MailRemoval
 	for batch := range slices.Chunk(matches, pagesize.Of(admin.MaxMailRefs)) {
 		first := req.Refs == nil
@@ -59,12 +63,11 @@ func Remove(call func(admin.MailRemoveRequest) (admin.MailRemoval, error), req a
 		if err != nil && first && !mayHaveRun(err) {
 			return all, err
 		}
-		all.ID = cmp.Or(req.ID, result.ID)
+		all.ID = req.ID
 		if err != nil {
 			all.Problems = merge(all.Problems, "the removal stopped early: "+err.Error())
 			break
 		}
-		req.ID = all.ID
 		all.Removed += result.Removed
 		all.Notes = merge(all.Notes, result.Notes...)
 		all.Problems = merge(all.Problems, result.Problems...)
@@ -73,6 +76,13 @@ func Remove(call func(admin.MailRemoveRequest) (admin.MailRemoval, error), req a
 		}
 	}
 	return all, nil
+}
+
+// newID returns an ID in the form that the node requires: 12 hexadecimal digits.
+func newID() string {
+	var b [6]byte
+	rand.Read(b[:])
+	return hex.EncodeToString(b[:])
 }
 
 // mayHaveRun reports whether an operation may have taken effect despite err. A lost connection and an

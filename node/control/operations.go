@@ -24,6 +24,7 @@ func (s *Server) table() []row {
 		queueOperations(s.queues),
 		receiverOperations(s.receivers),
 		routeOperations(s.routes),
+		ruleOperations(s.rules),
 		secretOperations(s.secrets),
 		secureOperations(s.secure),
 		shardOperations(s.view, s.contents),

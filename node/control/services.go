@@ -24,6 +24,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/lifecycle"
 	"github.com/covey-mail/covey/node/internal/logins"
 	"github.com/covey-mail/covey/node/internal/mailcopy"
+	"github.com/covey-mail/covey/node/internal/mailrules"
 	"github.com/covey-mail/covey/node/internal/moves"
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/node/internal/pickup"
@@ -74,6 +75,7 @@ type services struct {
 	holds   *holds.Service
 	tracing *tracing.Service
 	routes  *routes.Service
+	rules   *mailrules.Service
 	backups *backupadmin.Service
 
 	receivers *receivers.Service
@@ -282,6 +284,7 @@ func (s *Server) addAccountServices(cfg Config) {
 
 func (s *Server) addMailServices(cfg Config) {
 	s.routes = routes.New(routes.Config{Directory: cfg.Directory, States: s.states, Keys: cfg.Keys, Peers: s.peers, Host: cfg.RouteHost})
+	s.rules = mailrules.New(mailrules.Config{Directory: cfg.Directory, Peers: s.peers})
 	s.spam = spamadmin.New(spamadmin.Config{
 		Directory: cfg.Directory,
 		Mailboxes: cfg.Mailboxes,

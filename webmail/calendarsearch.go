@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/service/mailquery"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
@@ -19,7 +20,7 @@ const (
 // search lists the events that contain all words of the query. A series appears once.
 func (v calendarHandler) search() error {
 	query := textclean.LineChars(v.r.FormValue("q"), maxEventQuery)
-	words := strings.Fields(message.FoldUnaccented(withoutQuotes(query)))
+	words := strings.Fields(message.FoldUnaccented(mailquery.WithoutQuotes(query)))
 	if len(words) == 0 {
 		v.redirect("/calendar")
 		return nil

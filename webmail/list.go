@@ -234,17 +234,6 @@ func displayName(a *message.Address) string {
 	return addrlist.Of(a)
 }
 
-// maxAttachmentDepth is the MIME nesting depth to which lists and searches look for attachments.
-const maxAttachmentDepth = 5
-
-// hasFiles reports whether a message has an attachment, judging by its MIME structure.
-func hasFiles(p *message.Part, depth int) bool {
-	if len(p.Parts) == 0 {
-		return p.IsAttachment()
-	}
-	return depth < maxAttachmentDepth && slices.ContainsFunc(p.Parts, func(c *message.Part) bool { return hasFiles(c, depth+1) })
-}
-
 // refreshSidebar serves the updated sidebar to an open page that is not a message list.
 func (v listHandler) refreshSidebar() error {
 	return v.show("sidebar", "", v.r.FormValue("folder"), nil)

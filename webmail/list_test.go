@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/service/mailquery"
 )
 
 // Files are told from what else a message is made of, also where their program does not say
@@ -23,7 +24,7 @@ func TestHasFiles(t *testing.T) {
 		{part("image/png", nil), true},
 	} {
 		whole := &message.Part{Media: "multipart/mixed", Parts: []*message.Part{part("text/html", nil), tt.part}}
-		if hasFiles(whole, 0) != tt.want {
+		if mailquery.HasFiles(whole, 0) != tt.want {
 			t.Errorf("%s, %+v: want %v", tt.part.Media, tt.part.Rare, tt.want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/service/mailquery"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/storage"
@@ -50,7 +51,7 @@ func sampleSearch(t *testing.T) func(*query) []string {
 		names[at.Mailbox] = s.name
 	}
 	return func(q *query) (got []string) {
-		q.folders = []folderTerm{{}} // include Spam
+		q.folders = []mailquery.FolderTerm{{}} // include Spam
 		found, _ := hits(t, v, q)
 		for _, at := range found {
 			got = append(got, names[at.Mailbox])
@@ -153,7 +154,7 @@ func TestUnclearQuery(t *testing.T) {
 		"older_than:2": "Use an age like 2d", "newer_than:-2d": "an age", "older_than:d": "an age", "older_than:": "an age", "older_than:99999y": "an age",
 		"larger:big": "Use a size like 10M or 500K", "larger:M": "a size", "smaller:10KM": "a size", "larger:9999999999999M": "a size", "larger:": "a size",
 		"list:dev": "“list:dev” is not a valid search term. This Gmail operator", "plan -is:important": "put it in quotes", "has:drive": "in quotes",
-		strings.Repeat("a ", maxTerms+1): "The limit is 20.", strings.Repeat("a", maxQuery+1): "The limit is 500 characters",
+		strings.Repeat("a ", mailquery.MaxTerms+1): "The limit is 20.", strings.Repeat("a", mailquery.MaxLength+1): "The limit is 500 characters",
 	} {
 		if _, err := parseAtNoon(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: error %v, want %q", text, err, want)
@@ -198,7 +199,7 @@ func FuzzQuery(f *testing.F) {
 		if q == nil || err != nil {
 			return
 		}
-		if len(q.folders) > maxTerms || len(q.folders) == 0 && !q.match.MayMatchIn(&storage.Mailbox{Name: "INBOX"}) {
+		if len(q.folders) > mailquery.MaxTerms || len(q.folders) == 0 && !q.match.MayMatchIn(&storage.Mailbox{Name: "INBOX"}) {
 			t.Errorf("folder terms %v, or INBOX is excluded without one", q.folders)
 		}
 	})

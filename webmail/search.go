@@ -13,6 +13,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/internal/service/mailquery"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/conversation"
@@ -97,7 +98,7 @@ func (v searchHandler) start(q *query, scope map[covey.MailboxID][]storage.UIDRa
 		return nil, err
 	}
 	if name := q.missingFolder(all); name != "" {
-		return nil, userError{Status: http.StatusNotFound, Text: v.lang.T("There is no folder named “{folder}”.", textclean.Line(name, maxQuery))}
+		return nil, userError{Status: http.StatusNotFound, Text: v.lang.T("There is no folder named “{folder}”.", textclean.Line(name, mailquery.MaxLength))}
 	}
 	var names []string
 	inTrash := mailbox.NameFor(all, storage.Trash) + "/"

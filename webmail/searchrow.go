@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/service/mailquery"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/search"
@@ -195,7 +196,7 @@ func textParts(p *message.Part, depth int) (parts []*message.Part) {
 	switch {
 	case p.Media == "text/plain", p.Media == "text/html":
 		return []*message.Part{p}
-	case depth == maxAttachmentDepth:
+	case depth == mailquery.MaxAttachmentDepth:
 	case p.Message != nil:
 		return textParts(p.Message.Root, depth+1)
 	default:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/service/mailquery"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/rules"
@@ -95,8 +96,8 @@ func (v settingsHandler) saveVacation() error {
 	reply := rules.Vacation{On: page.On, Subject: page.Subject, Text: page.Text}
 	zone := v.zone()
 	var first, last bool
-	reply.From, first = parseDay(page.First, zone)
-	reply.Until, last = parseDay(page.Last, zone)
+	reply.From, first = mailquery.ParseDay(page.First, zone)
+	reply.Until, last = mailquery.ParseDay(page.Last, zone)
 	if last {
 		reply.Until = reply.Until.AddDate(0, 0, 1) // the last day is included
 	}

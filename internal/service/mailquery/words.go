@@ -1,4 +1,4 @@
-package webmail
+package mailquery
 
 import (
 	"strings"
@@ -64,8 +64,8 @@ func closingSingleQuote(s string) int {
 	return -1
 }
 
-// withoutQuotes replaces double quotes with spaces, for a search that has no phrases.
-func withoutQuotes(s string) string {
+// WithoutQuotes replaces double quotes with spaces, for a search that has no phrases.
+func WithoutQuotes(s string) string {
 	return strings.Map(func(r rune) rune {
 		if doubleQuotes[r] != "" || strings.ContainsRune("」｣』〟〞", r) {
 			return ' '

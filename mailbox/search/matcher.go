@@ -56,6 +56,12 @@ func NewMatcher(q *Query, view *mailbox.View) *Matcher {
 	return &Matcher{view: view, root: compile(q, &box)}
 }
 
+// NewUnindexedMatcher returns a Matcher for q in a mailbox that is not open, and need not exist any more.
+// It supports only Check and MatchSource.
+func NewUnindexedMatcher(q *Query, box *storage.Mailbox) *Matcher {
+	return &Matcher{root: compile(q, box)}
+}
+
 // compile builds the evaluation tree, replacing InMailbox conditions with constants.
 func compile(q *Query, box *storage.Mailbox) *node {
 	n := &node{query: q, op: q.op}
@@ -162,7 +168,11 @@ func (n *node) check(msg *storage.Message) Verdict {
 // the header and structure do not decide the result, and calls slot.Yield between reads. The error
 // is covey.NotFound if the message was expunged in the meantime.
 func (m *Matcher) Match(slot *Slot, msg *storage.Message, summary *message.Summary) (bool, error) {
-	src := m.view.Source(slot.ctx, msg)
+	return m.MatchSource(slot, msg, summary, m.view.Source(slot.ctx, msg))
+}
+
+// MatchSource is like Match, but reads the message from src.
+func (m *Matcher) MatchSource(slot *Slot, msg *storage.Message, summary *message.Summary, src message.Source) (bool, error) {
 	open := src.Open
 	src.Open = func() (io.ReaderAt, error) {
 		r, err := open()

@@ -1,0 +1,165 @@
+package mailremoval
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
+)
+
+// An account is a current or removed account, and what a task is to do in it.
+type account struct {
+	directory.Retained // Removed is zero for a current account
+	from               position
+	refs               []ref
+	skipped            bool // the caller may not change its mail
+}
+
+// A scope is the accounts that a request selects among those of its caller.
+type scope struct {
+	Caller
+	dir     *directory.Service
+	only    covey.AccountID // 0 unless the request names an account
+	domains []string        // sorted; a single "" stands for all
+}
+
+var errOutside = covey.Errorf(covey.Denied, "the account is not among those that you may search")
+
+func (s *Service) scope(ctx context.Context, c Caller, q admin.MailQuery) (*scope, error) {
+	if err := s.begin(ctx); err != nil {
+		return nil, err
+	}
+	dir := s.cfg.Directory
+	sc := &scope{Caller: c, dir: dir, domains: slices.Sorted(slices.Values(c.Domains))}
+	if c.Operator {
+		sc.domains = []string{""}
+	}
+	switch {
+	case q.All && q.Account == "" && q.Domain == "":
+		return sc, nil
+	case q.All || (q.Account == "") == (q.Domain == ""):
+		return nil, covey.Errorf(covey.Invalid, "specify exactly one of --account, --domain and --all")
+	case q.Domain != "":
+		return sc, sc.limitTo(q.Domain)
+	}
+	current, removed, err := s.cfg.Undelete.Lookup(ctx, q.Account)
+	if err != nil {
+		return nil, err
+	}
+	sc.only = current.ID
+	if sc.only == 0 {
+		sc.only = removed[0].ID
+	}
+	return sc, nil
+}
+
+// limitTo limits the scope to a domain, or to the domain for which it is an alias.
+func (sc *scope) limitTo(name string) error {
+	domain := sc.dir.DomainName(name)
+	if target := sc.dir.AliasOf(domain); target != "" {
+		domain = target
+	}
+	switch {
+	case !sc.hasDomain(domain):
+		return covey.Errorf(covey.Denied, "you do not administer the domain %.255q", name)
+	case !sc.dir.Local(domain):
+		return covey.Errorf(covey.NotFound, "unknown domain %.255q", name)
+	}
+	sc.domains = []string{domain}
+	return nil
+}
+
+func (sc *scope) hasDomain(name string) bool {
+	return slices.Contains(sc.domains, "") || slices.Contains(sc.domains, name)
+}
+
+func (sc *scope) has(a directory.Retained) bool {
+	ofFormerOwner := !a.Removed.IsZero() && a.Removed.Before(sc.dir.DomainCreated(a.Address.Domain))
+	return sc.hasDomain(a.Address.Domain) && (sc.only == 0 || sc.only == a.ID) && (sc.Operator || !ofFormerOwner)
+}
+
+func (sc *scope) permits(ctx context.Context, a directory.Account) bool {
+	return sc.MayChange == nil || sc.MayChange(ctx, a)
+}
+
+// byID returns a current or removed account that is in the scope and permitted.
+func (sc *scope) byID(ctx context.Context, id covey.AccountID) (a account, err error) {
+	a.Account, err = sc.dir.ByID(ctx, id)
+	if errors.Is(err, covey.NotFound) {
+		a.Retained, err = sc.dir.RetainedByID(id)
+	}
+	switch {
+	case errors.Is(err, covey.NotFound) && !sc.Operator:
+		return a, errOutside
+	case err != nil:
+		return a, err
+	case !sc.has(a.Retained) || !sc.permits(ctx, a.Account):
+		return a, errOutside
+	}
+	return a, nil
+}
+
+// accountsOf groups references by account.
+func (sc *scope) accountsOf(ctx context.Context, refs []string) ([]account, error) {
+	if len(refs) == 0 || len(refs) > admin.MaxMailRefs {
+		return nil, covey.Errorf(covey.Invalid, "a request must list 1 to %d messages", admin.MaxMailRefs)
+	}
+	var list []account
+	for _, text := range refs {
+		r, err := parseRef(text)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(list, func(a account) bool { return a.ID == r.Account })
+		if i < 0 {
+			a, err := sc.byID(ctx, r.Account)
+			if err != nil {
+				return nil, err
+			}
+			i = len(list)
+			list = append(list, a)
+		}
+		if !slices.Contains(list[i].refs, r) {
+			list[i].refs = append(list[i].refs, r)
+		}
+	}
+	return list, nil
+}
+
+// list returns up to limit accounts that follow the cursor: current ones by address, then removed ones by
+// the time of their removal.
+func (sc *scope) list(ctx context.Context, after cursor, limit int) ([]account, error) {
+	var list []account
+	add := func(a directory.Retained) {
+		if sc.has(a) {
+			list = append(list, account{Retained: a, skipped: !sc.permits(ctx, a.Account)})
+		}
+	}
+	for _, domain := range sc.domains {
+		if after.Removed != 0 || len(list) == limit {
+			break
+		}
+		page, err := sc.dir.Accounts(directory.Page{Domain: domain, After: covey.Address{Local: after.Local, Domain: after.Domain}, Limit: limit - len(list)})
+		if err != nil && !errors.Is(err, covey.NotFound) { // NotFound: the domain has just been removed
+			return nil, err
+		}
+		for _, a := range page {
+			add(directory.Retained{Account: a})
+		}
+	}
+	last := directory.Retained{Account: directory.Account{ID: after.ID}, Removed: time.Unix(after.Removed, 0)}
+	for len(list) < limit {
+		page, err := sc.dir.RetainedAccounts(last, limit-len(list))
+		if err != nil || len(page) == 0 {
+			return list, err
+		}
+		for _, last = range page {
+			add(last)
+		}
+	}
+	return list, nil
+}

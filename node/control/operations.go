@@ -35,6 +35,7 @@ func (s *Server) table() []row {
 
 		// These also need the Server, because they manage roles or act in the caller's name.
 		domainRemovalOperations(s),
+		mailOperations(s),
 		s.invitationOperations(s.invite),
 		s.leaverOperations(s.leavers),
 		s.roleOperations(),

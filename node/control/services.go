@@ -24,6 +24,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/lifecycle"
 	"github.com/covey-mail/covey/node/internal/logins"
 	"github.com/covey-mail/covey/node/internal/mailcopy"
+	"github.com/covey-mail/covey/node/internal/mailremoval"
 	"github.com/covey-mail/covey/node/internal/mailrules"
 	"github.com/covey-mail/covey/node/internal/moves"
 	"github.com/covey-mail/covey/node/internal/peers"
@@ -78,7 +79,8 @@ type services struct {
 	rules   *mailrules.Service
 	backups *backupadmin.Service
 
-	receivers *receivers.Service
+	receivers   *receivers.Service
+	mailRemoval *mailremoval.Service
 
 	secrets    *secrets.Service
 	compaction *compaction.Service
@@ -285,6 +287,18 @@ func (s *Server) addAccountServices(cfg Config) {
 func (s *Server) addMailServices(cfg Config) {
 	s.routes = routes.New(routes.Config{Directory: cfg.Directory, States: s.states, Keys: cfg.Keys, Peers: s.peers, Host: cfg.RouteHost})
 	s.rules = mailrules.New(mailrules.Config{Directory: cfg.Directory, Peers: s.peers})
+	s.mailRemoval = mailremoval.New(mailremoval.Config{
+		Self:      cfg.Folder.ID,
+		Directory: cfg.Directory,
+		Table:     cfg.Table,
+		Shards:    cfg.Shards,
+		Mailboxes: cfg.Mailboxes,
+		Peers:     s.peers,
+		Undelete:  s.undelete,
+		Searches:  cfg.Searches,
+		Memory:    cfg.SearchMemory,
+		Logger:    s.log,
+	})
 	s.spam = spamadmin.New(spamadmin.Config{
 		Directory: cfg.Directory,
 		Mailboxes: cfg.Mailboxes,

@@ -84,6 +84,10 @@ func subjectsOf(operation string, request any) []subject {
 		return []subject{{r.Address, onlyNames}}
 	case admin.SessionsRequest:
 		return []subject{{r.Address, onlyNames}}
+	case admin.MailSearchRequest:
+		return []subject{{r.Account, onlyNames}}
+	case admin.MailRemoveRequest:
+		return []subject{{r.Account, onlyNames}}
 	case admin.SpamLearnRequest:
 		return []subject{{r.Name, onlyNames}}
 	case admin.SpamResetRequest:

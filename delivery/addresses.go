@@ -80,15 +80,19 @@ func addressLists(rcpts []Recipient) map[covey.AccountID]*addressList {
 	return lists
 }
 
-// memberFields returns the Forward.Fields of a waiting member whose copy has the given prefix. They begin
+// memberFields returns the Forward.Fields of a waiting member's copy. They begin
 // with the copy's addresses, unless Forward.Via is the only one.
-func (f *forwarder) memberFields(prefix []byte, via covey.Address) string {
-	_, l, _ := origto.Cut(prefix)
+func (f *forwarder) memberFields(r storage.Recipient, via covey.Address) string {
+	fields := f.fields
+	if junk := f.junked[r.Account]; junk != nil {
+		fields = junk
+	}
+	_, l, _ := origto.Cut(r.Prefix)
 	onlyVia := !l.Several() && slices.Contains(l.Addresses, via.String())
 	if onlyVia || !f.s.cfg.Forward.listsAddresses() {
-		return string(f.fields)
+		return string(fields)
 	}
-	return l.Field(maxPrefix-len(f.fields)) + string(f.fields)
+	return l.Field(maxPrefix-len(fields)) + string(fields)
 }
 
 // cutMemberFields is the inverse of memberFields.

@@ -33,6 +33,9 @@ func (s *Service) Answer(ctx context.Context, a Answer) error {
 	if err := s.cfg.Room(); err != nil {
 		return err
 	}
+	if err := s.cfg.Forward.checkAutomatic(a.Account, a.To); err != nil {
+		return err
+	}
 	held := s.lists.largestDelivery()
 	defer held.Release()
 	var to Recipient

@@ -34,7 +34,7 @@ func (p *plan) addCalendars(c *ForwardConfig, rcpts []Recipient, summary *messag
 	planned := len(p.parts)
 	for _, r := range rcpts {
 		for _, a := range r.addressed() {
-			if a.Migrating {
+			if a.Migrating || r.junk != nil {
 				continue
 			}
 			i := p.index(a.Shard)

@@ -42,6 +42,10 @@ type Envelope struct {
 	// Submission is set if an authenticated user sent the message.
 	Submission *Submission
 
+	// Rules has checked the recipients, and is applied to the message. It is nil if there are no rules, or if
+	// the message is exempt.
+	Rules *RuleCheck
+
 	// Admission is the memory reserved for the message, if the caller reserved it before asking for
 	// the data. If it is nil, Deliver waits for a reservation itself.
 	Admission *mailbox.Admission
@@ -98,7 +102,8 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (_ Re
 	ifSpam, shards := p.planSpam(e)
 	up := s.cfg.Mailboxes.NewUpload(shards, e.Header)
 	defer up.Close()
-	if err := s.receive(ctx, e, up, data); err != nil {
+	header := e.Rules.captureHeader()
+	if err := s.receive(ctx, e, up, header, data); err != nil {
 		return Receipt{}, err
 	}
 	if e.Parsed != nil {
@@ -119,10 +124,20 @@ func (s *Service) Deliver(ctx context.Context, e Envelope, data io.Reader) (_ Re
 	}
 	if e.Submission != nil && p.verdict == nil {
 		p.fields = s.cfg.submittedFields(&e, p, up.Summary())
-		p.addFields()
 	}
+	if e.Rules != nil {
+		decision := s.clusterDecision(p.from, up.Summary(), inbound.ReadReport(p.fields))
+		if err := e.Rules.apply(&e, p, ruleMessage(up.Summary(), header, decision)); err != nil {
+			return Receipt{MessageID: up.Summary().Header.MessageID, Size: up.Summary().Size}, err // for the mail log
+		}
+	}
+	p.addFields()
 	if ifSpam != nil && s.clusterDecision(p.from, up.Summary(), inbound.ReadReport(p.fields)).Spam {
+		for i := range e.Recipients {
+			ifSpam.recipients[i].junk = e.Recipients[i].junk
+		}
 		e.Recipients, p.parts = ifSpam.recipients, ifSpam.parts
+		p.junked = junkedAccounts(e.Recipients)
 		p.addFields()
 	}
 	if err := s.checks.handleMigrating(p, &e); err != nil {
@@ -200,8 +215,8 @@ func (s *Service) finish(e Envelope, p *plan, up *mailbox.Upload) Receipt {
 
 // receive reads a message into up, and passes it through Config.VirusCheck. The check runs here, and
 // not with the spam checks, because SMTP, LMTP, submission and webmail all come through Deliver.
-func (s *Service) receive(ctx context.Context, e Envelope, up *mailbox.Upload, data io.Reader) error {
-	if s.cfg.VirusCheck == nil {
+func (s *Service) receive(ctx context.Context, e Envelope, up *mailbox.Upload, header *headerCapture, data io.Reader) error {
+	if s.cfg.VirusCheck == nil && header == nil {
 		up.Use(e.Admission)
 		return up.ReadFrom(ctx, data)
 	}
@@ -213,6 +228,10 @@ func (s *Service) receive(ctx context.Context, e Envelope, up *mailbox.Upload, d
 		e.Admission = admission
 	}
 	up.Use(e.Admission)
+	data = header.tee(&e, data)
+	if s.cfg.VirusCheck == nil {
+		return up.ReadFrom(ctx, data)
+	}
 	return s.readAndScan(ctx, e, up, data)
 }
 

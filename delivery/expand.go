@@ -63,6 +63,8 @@ type route struct {
 	full   map[covey.AccountID]error
 	down   map[covey.ShardID]error
 
+	junk *ruleJunk // set after DATA if a rule rejects this recipient of relayed mail
+
 	collapsed *collapsedList // set while the destinations are left out
 	deferred  error          // the outcome of a recipient that was taken out of the transaction after DATA
 }

@@ -56,6 +56,7 @@ type forwarder struct {
 	byAccount map[covey.AccountID][]directory.Forward
 	byShard   map[covey.ShardID][]storage.Addressee // the forwards of aliases
 	wanted    map[covey.AccountID]bool              // accounts that get a copy whatever their forwards say
+	junked    map[covey.AccountID][]byte            // as in plan
 	waiting   map[covey.AccountID]waitingMember
 	quiet     map[covey.Address]bool // forwarding addresses that were reached only with NOTIFY=NEVER
 
@@ -95,6 +96,7 @@ func (s *Service) planForwards(p *plan, e Envelope, id covey.DeliveryID, summary
 		return nil
 	}
 	f := s.newForwarder(id, p.from, summary, p.fields)
+	f.junked = p.junked
 	if p.forwarder = f; e.Submission != nil {
 		f.trust = storage.SenderLoggedIn
 		f.envelopeID = e.Submission.EnvelopeID
@@ -125,7 +127,12 @@ func (f *forwarder) addRecipient(r *Recipient) error {
 	shard, judge := r.forwardShard()
 	for _, to := range r.forwards {
 		f.noteNotify(to.Via, r)
-		problem := f.problem(to)
+		var problem error
+		if r.junk != nil {
+			problem = covey.Errorf(covey.Denied, "filed in Junk by rule %s", r.junk.rule)
+		} else {
+			problem = f.problem(to)
+		}
 		if r.fallback && judge == 0 && (problem != nil || f.spam) {
 			if err := f.keepForPostmaster(r, storage.AwaitsMailbox); err != nil {
 				return err
@@ -221,7 +228,10 @@ func (f *forwarder) problem(to directory.Forward) error {
 	if err == nil && f.from == "" {
 		err = nullSenderProblem(f.claimed, f.s.cfg.Forward.Hostnames)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return forwardCheck{f.s.cfg.Forward.Directory, f.s.cfg.Forward.Logger, f.id}.check(to)
 }
 
 // forwardProblem is the part of problem that depends on the message.
@@ -335,7 +345,7 @@ func (f *forwarder) addAccountForwards(out *storage.Outgoing, id covey.AccountID
 func (f *forwarder) member(r storage.Recipient, w waitingMember) storage.Addressee {
 	domain, _ := queueDomain(w.address.Domain) // a local domain is valid
 	return storage.Addressee{Address: w.address.String(), Domain: domain, Notify: f.notify(w.via), Forward: storage.Forward{
-		Via: w.via.String(), Sender: f.trust, SenderAccount: f.sender, Member: r.Account, Fields: f.memberFields(r.Prefix, w.via),
+		Via: w.via.String(), Sender: f.trust, SenderAccount: f.sender, Member: r.Account, Fields: f.memberFields(r, w.via),
 	}}
 }
 

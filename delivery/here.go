@@ -67,6 +67,9 @@ func (s *Service) deliverGroup(ctx context.Context, shard covey.ShardID, m *stor
 		if submitter.RelayDomain(m.Key) != "" {
 			p.fields = relayedFields(p.fields)
 		}
+		if slices.ContainsFunc(m.Recipients, isMarkedJunk) {
+			p.fields = queuedJunkFields(m, p.fields)
+		}
 	}
 	for i, r := range m.Recipients {
 		rcpts[i], unresolved[i] = resolve(held.Attach(ctx), r.Addressee, m.Time)

@@ -29,6 +29,8 @@ type plan struct {
 	fields    []byte           // the verdict as header fields, or the submitter field
 	forwarder *forwarder       // nil if nothing is forwarded and no recipient is shared
 
+	junked map[covey.AccountID][]byte // unless nil, replaces fields for an account; see ruleJunk
+
 	lateCopy *storage.OutgoingMessage // set for a lateForward
 
 	listsAddresses bool // see ForwardConfig.listsAddresses

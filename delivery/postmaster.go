@@ -87,7 +87,11 @@ func (s *Service) awaitPostmaster(via covey.Address, what storage.Awaited, field
 
 // keepForPostmaster queues the message for the future postmaster of a recipient's domain.
 func (f *forwarder) keepForPostmaster(r *Recipient, what storage.Awaited) error {
-	a, err := f.s.awaitPostmaster(r.Address, what, f.fields)
+	fields := f.fields
+	if r.junk != nil {
+		fields = r.junk.fields
+	}
+	a, err := f.s.awaitPostmaster(r.Address, what, fields)
 	if err == nil {
 		shard, _ := r.forwardShard()
 		f.addAliasForward(shard, a)

@@ -58,7 +58,8 @@ type Rejection struct {
 // no policy of its own. Both require Config.Forward.
 func (s *Service) AdmitRejection(ctx context.Context, r *Rejection) error {
 	dir := s.cfg.Forward.Directory
-	if _, err := dir.ActiveSender(ctx, r.Account); err != nil {
+	owner, err := dir.ActiveSender(ctx, r.Account)
+	if err != nil {
 		return err
 	}
 	if err := s.cfg.Forward.checkActivated(r.Recipient); err != nil { // the notice would be sent in that domain's name
@@ -66,6 +67,9 @@ func (s *Service) AdmitRejection(ctx context.Context, r *Rejection) error {
 	}
 	if s.isList(r.Recipient) {
 		return covey.Errorf(covey.Denied, "%s is a list", r.Recipient)
+	}
+	if err := s.cfg.Forward.checkAutomatic(owner.Account, r.Sender); err != nil {
+		return err
 	}
 	switch {
 	case r.SenderAccount != 0:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -28,13 +29,16 @@ type Redirect struct {
 	Sender  covey.Address // the envelope sender; zero for <>
 	Prefix  []byte        // of the account's copy, with the cluster-wide verdict
 	Summary *message.Summary
+
+	Delivery covey.DeliveryID // for the mail log
 }
 
-// A Redirector applies the rules for forwarding to redirects. Only Hostnames is optional.
+// A Redirector applies the rules for forwarding to redirects. Only Hostnames and Logger are optional.
 type Redirector struct {
 	Directory *directory.Service
 	Outbound  func() bool     // as OutgoingConfig.Supported
 	Hostnames func() []string // as in ForwardConfig
+	Logger    *slog.Logger    // for the mail log
 }
 
 // Addressee returns the outbound recipient for a redirect, or the reason why the message must stay in
@@ -77,6 +81,9 @@ func (d Redirector) Addressee(ctx context.Context, r Redirect) (storage.Addresse
 	}
 	if err == nil {
 		err = forwardProblem(r.Summary, claimed, directory.Forward{To: r.To, Via: owner.Address})
+	}
+	if err == nil {
+		err = forwardCheck{d.Directory, d.Logger, r.Delivery}.check(directory.Forward{To: r.To, Via: owner.Address, Account: owner.ID})
 	}
 	domain, _ := queueDomain(r.To.Domain) // forwardProblem has checked it
 	return storage.Addressee{Address: r.To.String(), Domain: domain, Notify: NotifyFailure, Forward: f}, err

@@ -10,9 +10,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// applyVerdict waits for the checks on a message that has been read, and adds their header fields
-// to each recipient's prefix. The leader of each shard takes the decision from there; see package
-// filter.
+// applyVerdict waits for the checks on a message that has been read, and sets p.fields. The leader
+// of each shard takes the decision from a recipient's prefix; see addFields and package filter.
 func (p *plan) applyVerdict(ctx context.Context, e Envelope) (err error) {
 	if e.Verdict == nil {
 		return nil
@@ -20,17 +19,21 @@ func (p *plan) applyVerdict(ctx context.Context, e Envelope) (err error) {
 	if p.verdict, err = e.Verdict(ctx); err != nil {
 		return err
 	}
+	p.fields = p.verdict.Fields(p.maxFields(e.Recipients))
+	return nil
+}
+
+// maxFields returns how many bytes of each recipient's prefix are left for a verdict.
+func (p *plan) maxFields(rcpts []Recipient) int {
 	longest := 0
-	for _, r := range e.Recipients {
+	for _, r := range rcpts {
 		for _, t := range r.Targets {
 			longest = max(longest, len(t.Address.Local)+len(t.Address.Domain))
 		}
 	}
 	// X-Original-To yields to the verdict if both do not fit, which takes very long addresses.
 	const quoting, usualOriginalTo = 70, 100
-	p.fields = p.verdict.Fields(maxPrefix - len(prefix(p.from, "")) - longest - quoting - usualOriginalTo)
-	p.addFields()
-	return nil
+	return maxPrefix - len(prefix(p.from, "")) - longest - quoting - usualOriginalTo
 }
 
 // addFields appends p.fields to each recipient's prefix.
@@ -38,7 +41,7 @@ func (p *plan) addFields() {
 	for i := range p.parts {
 		for j := range p.parts[i].rcpts {
 			r := &p.parts[i].rcpts[j]
-			r.Prefix = withFields(r.Prefix, p.fields)
+			r.Prefix = withFields(r.Prefix, p.fieldsFor(r.Account))
 		}
 	}
 }
@@ -67,8 +70,9 @@ func (s *Service) queueEntry(e Envelope, p *plan, cmd *storage.Deliver) (storage
 	q := storage.Enqueue{ID: cmd.ID, Time: cmd.Time, Hash: cmd.Hash, Sender: p.from, Rest: p.remaining(e.Recipients, originals)}
 	s.cfg.Forward.markUnforwarded(q.Rest, e.Recipients)
 	if p.verdict == nil || s.cfg.QueueKeepsVerdict == nil || s.cfg.QueueKeepsVerdict() {
-		q.Fields = p.fields
-		return q, true
+		var ok bool
+		q.Fields, ok = p.queuedFields(q.Rest)
+		return q, ok
 	}
 	// During an upgrade nothing is filed yet, so the fields can be spared, except for the warning
 	// about a local sender, which earlier versions kept.

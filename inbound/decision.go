@@ -11,6 +11,7 @@ type Reason string
 
 // The reasons, in the order in which the rules apply. The first match decides.
 const (
+	ReasonRule           Reason = "rule"            // spam: a mail rule of the operator; nothing overrides it
 	ReasonDeliveryReport Reason = "delivery-report" // a report about the user's own mail; but see Decision.For
 	ReasonDMARC          Reason = "dmarc"           // spam: DMARC failed under quarantine or reject
 	ReasonAmbiguousFrom  Reason = "ambiguous-from"  // spam: several From fields or domains
@@ -58,6 +59,10 @@ type Decision struct {
 func (v *Verdict) Decision() Decision {
 	c := v.Content
 	d := Decision{Reason: ReasonNone, Authenticated: v.Authenticated, SenderVerified: v.SenderVerified}
+	if v.Rule != "" {
+		d.Spam, d.Reason, d.Detail = true, ReasonRule, v.Rule
+		return d
+	}
 	if c.Source == ReasonFilter || c.Source == ReasonRspamd {
 		d.Scored, d.Score = true, c.Score
 	}
@@ -103,7 +108,12 @@ type Personal struct {
 // For returns the decision for one recipient. A forged sender cannot be allowed, a block takes
 // precedence over an allow, and an allow counts only if the sender is authenticated. An exempt
 // list is spared only DMARC. A delivery report is spared all but the block lists and an ambiguous From.
+// The decision of a mail rule is final, and is filed even if filing is off.
 func (d Decision) For(p Personal) Decision {
+	if d.Reason == ReasonRule {
+		d.Junk = true
+		return d
+	}
 	switch e := p.Exception; {
 	case e.Reason == ReasonDeliveryReport && d.Reason != ReasonAmbiguousFrom,
 		e.Reason == ReasonExempt && d.Reason == ReasonDMARC && d.otherwise == "":

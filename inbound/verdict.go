@@ -59,6 +59,8 @@ type Verdict struct {
 
 	Blocklists []string // the DNS blocklists that list the client
 	Content    Content
+
+	Rule string // the mail rule that files the message in Junk, if any; no Check sets it
 }
 
 // String describes the verdict for the mail log, as in "not spam; spf=pass dkim=none dmarc=pass".

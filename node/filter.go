@@ -31,7 +31,8 @@ func (n *Node) newFilterer() *filter.Sorter {
 			return e.mailboxes.Uploaded(ctx, id, body)
 		},
 		Redirect: func(ctx context.Context, r delivery.Redirect) (storage.Addressee, error) {
-			to, err := delivery.Redirector{Directory: e.directory, Outbound: n.outboundEnabled, Hostnames: n.hostnames}.Addressee(ctx, r)
+			redirector := delivery.Redirector{Directory: e.directory, Outbound: n.outboundEnabled, Hostnames: n.hostnames, Logger: n.cfg.Logger}
+			to, err := redirector.Addressee(ctx, r)
 			if service := n.startedDelivery.Load(); err == nil && service != nil {
 				err = delivery.ForwardGuard{Service: service}.AdmitRedirect(ctx, r)
 			}

@@ -116,6 +116,7 @@ func (n *Node) startServices(context.Context) error {
 		return err
 	}
 	n.metrics.MustRegister(e.directory.Metrics().Collectors()...)
+	n.metrics.MustRegister(newRuleCollector(e.directory))
 	n.metrics.MustRegister(n.logon.Metrics().Collectors()...)
 	n.accounts.Open(e.directory)
 	n.loadScrubPosition()

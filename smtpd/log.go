@@ -39,11 +39,11 @@ func (s *session) logMessage(code int, outcomes []error, err error) {
 	m := s.c.srv.cfg.Metrics
 	m.Messages.WithLabelValues(s.c.kind.String(), string(rune('0'+code/100))).Inc()
 	m.Seconds.WithLabelValues(s.c.kind.String()).Observe(elapsed.Seconds())
-	attrs := append(make([]slog.Attr, 0, 13),
+	attrs := append(make([]slog.Attr, 0, 14),
 		slog.String("txn", tx.id), slog.String("listener", s.c.kind.String()), slog.String("from", clipTo(tx.path, maxLogID)),
 		slog.String("to", s.formatOutcomes(code, outcomes)), slog.Int("rcpts", len(tx.rcptNames)),
 		slog.String("message_id", clipTo(tx.receipt.MessageID, maxLogID)), slog.Int64("size", tx.receipt.Size),
-		deliveryAttr(tx.receipt.ID), slog.Int("code", code), slog.Duration("took", elapsed))
+		deliveryAttr(tx.receipt.ID), slog.Int("code", code), slog.Duration("took", elapsed), tx.rcpts.Rules.LogAttr())
 	if s.user != nil {
 		attrs = append(attrs, slog.String("user", s.user.Actor().Address.String()))
 		attrs = append(attrs, slog.String("remote", remote(s.c.raw.Remote())), slog.String("helo", clip(s.helo))) // Received may lack them
@@ -122,7 +122,7 @@ func (s *session) logRefused(arg string, r *smtp.SMTPError) {
 	s.c.srv.log.LogAttrs(s.c.ctx, slog.LevelInfo, "recipient refused",
 		slog.String("txn", s.tx.id), slog.String("listener", s.c.kind.String()), slog.String("remote", remote(s.c.raw.Remote())),
 		slog.String("from", clipTo(s.tx.path, maxLogID)), slog.String("to", clipTo(to, maxLogID)),
-		slog.Int("code", r.Code), slog.String("reason", r.Message), causeAttr(cause), user)
+		slog.Int("code", r.Code), slog.String("reason", r.Message), causeAttr(cause), user, s.tx.rcpts.Rules.LogAttr())
 }
 
 // logRefusedSender logs a MAIL command that was rejected or deferred. It counts toward

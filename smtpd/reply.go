@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/mailrule"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/virus"
 )
@@ -186,8 +187,11 @@ func replyTo(st stage, k Kind, err error) *smtp.SMTPError {
 	return newReply(451, 4, 3, 0, "Internal error; try again later")
 }
 
-// checkReply returns the reply if err comes from a spam or virus check, and otherwise nil.
+// checkReply returns the reply if err comes from a mail rule or a spam or virus check, and otherwise nil.
 func checkReply(err error) *smtp.SMTPError {
+	if rejection, ok := errors.AsType[*mailrule.Rejection](err); ok {
+		return newReply(550, 5, 7, 1, rejection.Text)
+	}
 	switch found, infected := errors.AsType[*virus.Error](err); {
 	case infected:
 		return newReply(554, 5, 7, 1, "Message contains a virus ("+found.Name+")")

@@ -85,6 +85,7 @@ func (s *session) begin(m mailArgs) *smtp.SMTPError {
 		s.tx.rcpts.AnySender = true
 		s.tx.rcpts.Max = max(s.tx.rcpts.Max, maxListRecipients)
 	}
+	s.tx.rcpts.Rules = s.beginRules(s.c.raw.Remote(), s.helo)
 	s.beginChecks()
 	return replyMail
 }
@@ -330,6 +331,7 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 		s.tx.spoofed = s.tx.spoofed || s.tx.localAuthor
 		if s.tx.route != nil {
 			s.checkRelayed(raw)
+			s.restartRules(raw)
 		}
 		if s.tx.spoofed && (s.rejectsSenderDomain(s.tx.from.Domain) || fromLocal(raw, s.rejectsSenderDomain)) {
 			return delivery.Receipt{}, replySpoofed
@@ -353,7 +355,7 @@ func (s *session) deliver(data io.Reader) (delivery.Receipt, error) {
 	receipt, err := s.c.srv.svc.Delivery.Deliver(s.c.ctx, delivery.Envelope{
 		Submission: sub, Admission: s.c.admission, Parsed: s.tx.checks.Parsed, Verdict: verdict,
 		From: s.tx.from, Recipients: s.tx.rcpts.List, Header: header, NoMessageID: addedID, OneReply: s.c.kind != LMTP,
-		Connected: s.c.connectedFunc, LastSeen: s.c.lastSeen,
+		Connected: s.c.connectedFunc, LastSeen: s.c.lastSeen, Rules: s.tx.rcpts.Rules,
 	}, data)
 	s.tx.receipt = receipt
 	return receipt, err

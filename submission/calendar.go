@@ -48,16 +48,19 @@ func (s *Service) SendCalendar(ctx context.Context, account directory.Account, m
 	outcomes := make([]error, len(m.To))
 	positions := make([]int, len(m.To))
 	rcpts := Recipients{Resolver: s.cfg.Delivery, User: &account, From: m.From, Max: s.cfg.MaxRecipients}
+	rcpts.Rules = delivery.BeginRules(s.cfg.Directory, delivery.RuleOrigin{Account: &account, Sender: m.From})
+	session := s.Session(Client{Account: account})
 	for i, to := range m.To {
 		outcomes[i] = senderErr
 		if senderErr == nil {
 			positions[i], outcomes[i] = rcpts.Add(ctx, to)
+			session.logRejection(&rcpts, to, outcomes[i])
 		}
 	}
 	if len(rcpts.List) == 0 {
 		return outcomes
 	}
-	receipt, err := s.deliverCalendar(ctx, account, &m, rcpts.List)
+	receipt, err := s.deliverCalendar(ctx, account, &m, &rcpts)
 	for i := range outcomes {
 		switch {
 		case outcomes[i] != nil:
@@ -70,15 +73,15 @@ func (s *Service) SendCalendar(ctx context.Context, account directory.Account, m
 	return outcomes
 }
 
-func (s *Service) deliverCalendar(ctx context.Context, account directory.Account, m *CalendarMessage, to []delivery.Recipient) (_ delivery.Receipt, err error) {
-	data, utf8 := m.compose(to, s.cfg.Hostname)
+func (s *Service) deliverCalendar(ctx context.Context, account directory.Account, m *CalendarMessage, to *Recipients) (_ delivery.Receipt, err error) {
+	data, utf8 := m.compose(to.List, s.cfg.Hostname)
 	if int64(data.Len()) > s.cfg.MaxMessageBytes {
 		return delivery.Receipt{}, covey.Errorf(covey.TooBig, "calendar message of %d bytes", data.Len())
 	}
 	now := s.cfg.Now()
 	t := &transaction{id: NewID()}
 	t.envelope = delivery.Envelope{
-		From: m.From, Recipients: to, OneReply: true, Header: t.receivedField(s.cfg.Hostname, now),
+		From: m.From, Recipients: to.List, Rules: to.Rules, OneReply: true, Header: t.receivedField(s.cfg.Hostname, now),
 		Submission: &delivery.Submission{Account: account, UTF8: utf8, Identity: m.ID},
 	}
 	t.receipt, err = s.cfg.Delivery.Deliver(ctx, t.envelope, data)

@@ -107,6 +107,8 @@ type Recipients struct {
 	external int                  // number of external recipients in List
 
 	AnySender bool // as in delivery.Submission
+
+	Rules *delivery.RuleCheck // optional; the caller passes it on in delivery.Envelope
 }
 
 // Add resolves a recipient and appends it to List, unless it is already there. It returns the
@@ -119,6 +121,13 @@ func (r *Recipients) Add(ctx context.Context, to covey.Address) (int, error) {
 		return 0, userError(covey.Limit, "too many recipients (the limit is %d)", r.Max)
 	}
 	rcpt, err := r.resolve(ctx, to)
+	var local *delivery.Recipient
+	if err == nil {
+		local = &rcpt
+	}
+	if err := r.Rules.Recipient(to, local); err != nil { // it also hides whether the address exists
+		return 0, &RecipientError{to, err}
+	}
 	external := r.User != nil && errors.Is(err, covey.Denied)
 	if external {
 		rcpt, err = r.Resolver.Outside(r.User.Actor().ID, to, r.external)

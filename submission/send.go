@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/delivery"
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/addrlist"
+	"github.com/covey-mail/covey/internal/mailrule"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -110,7 +113,7 @@ func (s *Session) submit(ctx context.Context, d *Draft) (Result, error) {
 	// From here on the message is sent even if the client disconnects.
 	ctx, cancel := context.WithTimeout(s.svc.baseCtx, sendTimeout)
 	defer cancel()
-	t, err := s.newTransaction(ctx, &d.Fields)
+	t, err := s.newTransaction(ctx, &d.Fields, s.cfg.Directory)
 	if err == nil && !full {
 		err = s.setHold(ctx, d, saved, &t.envelope)
 	}
@@ -186,14 +189,16 @@ func (t *transaction) receivedField(hostname string, now time.Time) []byte {
 	return []byte("Received: by " + hostname + " (Covey) id " + t.id + ";\r\n\t" + now.Format(time.RFC1123Z) + "\r\n")
 }
 
-// Check validates the sender and recipients of f as Send would, without sending anything.
+// Check validates the sender and recipients of f as Send would, without sending anything. It leaves out the mail
+// rules, which would count the message twice.
 func (s *Session) Check(ctx context.Context, f *Fields) error {
-	_, err := s.newTransaction(ctx, f)
+	_, err := s.newTransaction(ctx, f, nil)
 	return err
 }
 
-// newTransaction builds the envelope for f and applies the sending policy.
-func (s *Session) newTransaction(ctx context.Context, f *Fields) (*transaction, error) {
+// newTransaction builds the envelope for f and applies the sending policy, and the mail rules of
+// a directory unless that is nil.
+func (s *Session) newTransaction(ctx context.Context, f *Fields, rules *directory.Service) (*transaction, error) {
 	from, err := addrlist.Parse(f.From)
 	if err == nil && len(from) != 1 {
 		err = userError(covey.Invalid, "a message must have exactly one sender")
@@ -207,6 +212,8 @@ func (s *Session) newTransaction(ctx context.Context, f *Fields) (*transaction, 
 	sub := &delivery.Submission{Account: s.user.Account}
 	_, sub.UTF8 = headerAddress(from[0])
 	rcpts := Recipients{Resolver: s.cfg.Delivery, User: &s.user.Account, From: from[0].Address, Max: s.cfg.MaxRecipients}
+	client, _ := netip.ParseAddr(s.user.Remote) // an invalid address matches no rule
+	rcpts.Rules = delivery.BeginRules(rules, delivery.RuleOrigin{Client: client, Account: rcpts.User, Sender: rcpts.From})
 	for _, text := range []string{f.To, f.Cc, f.Bcc} {
 		list, err := addrlist.Parse(text)
 		if err != nil {
@@ -215,6 +222,7 @@ func (s *Session) newTransaction(ctx context.Context, f *Fields) (*transaction, 
 		for _, to := range list {
 			count := len(rcpts.List)
 			if _, err := rcpts.Add(ctx, to.Address); err != nil {
+				s.logRejection(&rcpts, to.Address, err)
 				return nil, err
 			}
 			if _, utf8 := headerAddress(to); utf8 && len(rcpts.List) > count {
@@ -225,7 +233,19 @@ func (s *Session) newTransaction(ctx context.Context, f *Fields) (*transaction, 
 	if len(rcpts.List) == 0 {
 		return nil, userError(covey.Invalid, "please add at least one recipient")
 	}
-	return &transaction{id: NewID(), envelope: delivery.Envelope{From: from[0].Address, Recipients: rcpts.List, OneReply: true, Submission: sub}}, nil
+	e := delivery.Envelope{From: from[0].Address, Recipients: rcpts.List, OneReply: true, Submission: sub, Rules: rcpts.Rules}
+	return &transaction{id: NewID(), envelope: e}, nil
+}
+
+// logRejection logs a recipient for covey trace if a mail rule has rejected it.
+func (s *Session) logRejection(list *Recipients, to covey.Address, err error) {
+	rejection, ok := errors.AsType[*mailrule.Rejection](err)
+	if !ok {
+		return
+	}
+	s.cfg.Logger.Info("recipient refused", "txn", NewID(), "listener", s.cfg.Listener, "remote", s.user.Remote,
+		"from", list.From.String(), "to", to.String(), "code", smtpCode(err), "err", rejection.Error(),
+		"user", s.user.Account.Actor().Address.String(), list.Rules.LogAttr())
 }
 
 // deliver passes a stored draft to the delivery service, without its private header fields.
@@ -286,6 +306,7 @@ func (s *Session) logTransaction(ctx context.Context, t *transaction, started ti
 		slog.String("from", t.envelope.From.String()), slog.String("to", strings.Join(to, " ")), slog.Int("rcpts", len(to)),
 		slog.String("message_id", t.receipt.MessageID), slog.Int64("size", t.receipt.Size),
 		slog.Int("code", code), slog.Duration("took", s.cfg.Now().Sub(started)), slog.String("user", s.user.Account.Actor().Address.String()),
+		t.envelope.Rules.LogAttr(),
 	}
 	if t.receipt.ID != (covey.DeliveryID{}) { // a rejected message has none
 		attrs = append(attrs, slog.String("delivery", t.receipt.ID.String()))

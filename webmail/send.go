@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/mailrule"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/virus"
 	"github.com/covey-mail/covey/internal/webui"
@@ -174,7 +175,12 @@ func (v sendHandler) sendErrorText(err error) string {
 	}
 	var limit *delivery.AllowanceError
 	var infected *virus.Error
+	var rule *mailrule.Rejection
 	switch kind := covey.KindOf(err); {
+	case errors.As(err, &rule) && to != "":
+		return v.lang.T("why not sent::a mail rule does not allow sending to {address}: {reason}", to, rule.Text)
+	case errors.As(err, &rule):
+		return v.lang.T("why not sent::a mail rule rejected the message: {reason}", rule.Text)
 	case errors.As(err, &limit) && limit.Domain != "":
 		return v.lang.N(limit.Most, "why not sent::your domain can send to at most {n} recipient in other domains per hour. Try again later.",
 			"your domain can send to at most {n} recipients in other domains per hour. Try again later.")

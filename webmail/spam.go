@@ -136,6 +136,9 @@ func spamReason(lang *i18n.Language, d inbound.Decision, inSpam bool) string {
 // spamTexts returns the explanations for a message that is in Spam, and for one that is not.
 func spamTexts(d inbound.Decision) (filed, suspect i18n.Text) {
 	switch d.Reason {
+	case inbound.ReasonRule:
+		return i18n.Text("This message is in Spam because it matches a rule that your administrator set."),
+			i18n.Text("This message may be spam: it matches a rule that your administrator set.")
 	case inbound.ReasonDMARC:
 		return i18n.Text("This message is in Spam because it failed the sender verification that its domain requires."),
 			i18n.Text("This message may be spam: it failed the sender verification that its domain requires.")

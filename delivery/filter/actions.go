@@ -153,7 +153,9 @@ func (x *run) addRedirects(out *storage.Actions, list []covey.Address, junk bool
 		default:
 			start := time.Now()
 			ctx, cancel := context.WithTimeout(context.Background(), min(waitTimeout, commandTimeout-x.m.spent))
-			a, err = x.cfg.Redirect(ctx, delivery.Redirect{Account: x.rcpt.Account, To: to, Prefix: x.received, Sender: x.in.Sender, Summary: x.m.Summary})
+			a, err = x.cfg.Redirect(ctx, delivery.Redirect{
+				Account: x.rcpt.Account, To: to, Prefix: x.received, Sender: x.in.Sender, Summary: x.m.Summary, Delivery: x.m.cmd.ID,
+			})
 			cancel()
 			x.m.charge(start)
 		}

@@ -38,6 +38,7 @@ type Entry struct {
 	Reason      string        `json:"err,omitempty"`
 	Reply       string        `json:"reason,omitempty"`  // text of the SMTP reply, if that explains the failure
 	Verdict     string        `json:"verdict,omitempty"` // whether the message is spam, and why
+	Rules       string        `json:"rules,omitempty"`   // the mail rules that matched, unless Reason names them
 
 	Via string `json:"via,omitempty"`      // the alias or account that forwards the message
 	TLS string `json:"security,omitempty"` // how an outbound connection was protected

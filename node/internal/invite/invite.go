@@ -17,6 +17,7 @@ import (
 	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
+	"github.com/covey-mail/covey/internal/mailrule"
 	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/logon"
 	"github.com/covey-mail/covey/mailbox"
@@ -136,6 +137,9 @@ func (s *Service) Invite(ctx context.Context, by directory.Issuer, r admin.Invit
 	if err := s.mail(ctx, a, to, shown); err != nil {
 		s.cfg.Logger.Warn("cannot mail an invitation", "account", shown.Address, "to", to.String(), "err", err)
 		shown.Warning = "the link could not be mailed, so pass it on yourself"
+		if rejection, ok := errors.AsType[*mailrule.Rejection](err); ok {
+			shown.Warning += "; it was " + rejection.Error()
+		}
 	} else {
 		shown.URL, shown.SentTo = "", to.String()
 	}

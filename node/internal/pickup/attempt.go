@@ -83,6 +83,7 @@ func (a *attempt) sendPending(ctx context.Context, from covey.Address) error {
 	clear(a.failed)
 	a.deferred = nil
 	list := &submission.Recipients{Resolver: a.cfg.Delivery, User: &a.rules.Account, From: from, Max: drop.MaxRecipients, AnySender: a.rules.AnySender}
+	list.Rules = delivery.BeginRules(a.cfg.Directory, delivery.RuleOrigin{Account: list.User, Sender: from})
 	positions, err := a.resolve(ctx, list)
 	if err != nil || len(list.List) == 0 {
 		return err
@@ -184,7 +185,8 @@ func (a *attempt) send(ctx context.Context, list *submission.Recipients) ([]erro
 		sub.Return = delivery.ReturnHeader
 	}
 	sub.UTF8 = needsUTF8(list.From) || slices.ContainsFunc(list.List, func(r delivery.Recipient) bool { return needsUTF8(r.Address) })
-	return a.deliver(ctx, delivery.Envelope{From: list.From, Recipients: list.List, Submission: sub}, io.MultiReader(a.received(), text))
+	e := delivery.Envelope{From: list.From, Recipients: list.List, Submission: sub, Rules: list.Rules}
+	return a.deliver(ctx, e, io.MultiReader(a.received(), text))
 }
 
 func needsUTF8(a covey.Address) bool {
@@ -219,7 +221,7 @@ func (a *attempt) deliver(ctx context.Context, e delivery.Envelope, text io.Read
 	attrs := []any{
 		"txn", a.file.id, "listener", "sendmail", "uid", a.file.uid, "user", a.rules.Account.Address.String(),
 		"from", e.From.String(), "to", strings.Join(to, " "), "rcpts", len(to),
-		"message_id", textclean.Line(r.MessageID, maxLoggedID), "size", r.Size, "delivery", r.ID.String(), "code", 250,
+		"message_id", textclean.Line(r.MessageID, maxLoggedID), "size", r.Size, "delivery", r.ID.String(), "code", 250, e.Rules.LogAttr(),
 	}
 	if r.Subject != "" {
 		attrs = append(attrs, "subject", r.Subject)
@@ -239,7 +241,7 @@ func (a *attempt) finishFailed(from covey.Address) {
 	}
 }
 
-// bounce reports the recipients that have failed to the postmaster.
+// bounce reports the recipients that have failed to the postmaster. The mail rules do not apply to it.
 func (a *attempt) bounce(ctx context.Context, from covey.Address) error {
 	f := a.file
 	m := report.Message{

@@ -9,7 +9,9 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/delivery"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/mailrule"
 	"github.com/covey-mail/covey/internal/routing"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -28,7 +30,8 @@ type explanation struct {
 	envelope covey.Address // the envelope sender, if an account sends the message and may use it
 }
 
-// Test explains where a message would go. It does not consider quotas, filters, spam or who may post to a list.
+// Test explains where a message would go. It does not consider quotas, filters, spam, who may post to
+// a list, or mail rules that need more than the query has.
 func (s *Service) Test(ctx context.Context, q admin.RouteQuery) (admin.RoutePath, error) {
 	to, err := directory.Applications{Directory: s.cfg.Directory}.ParseRecipient(q.To)
 	if err != nil {
@@ -45,6 +48,7 @@ func (s *Service) Test(ctx context.Context, q admin.RouteQuery) (admin.RoutePath
 	switch {
 	case remote && sender.IsZero():
 		e.add(q.To, "", "rejected: only an account or a device may send to other domains")
+	case e.rejects(e.ruleOrigin(q, sender), to):
 	case remote:
 		if hosting.Pending(to.Domain) {
 			e.add(q.To, "", "is treated as external, because its domain is pending")
@@ -62,6 +66,38 @@ func (s *Service) Test(ctx context.Context, q admin.RouteQuery) (admin.RoutePath
 		e.journals(sender.Domain, to.Domain)
 	}
 	return admin.RoutePath{Steps: e.steps}, nil
+}
+
+// ruleOrigin returns what the query says about a message's origin. The account is zero if none sends it.
+func (e *explanation) ruleOrigin(q admin.RouteQuery, account covey.Address) (o mailrule.Origin) {
+	o.Sender, _ = covey.ParseSender(q.From) // explanation.sender has checked both
+	o.Client, _ = netip.ParseAddr(q.Client)
+	if !account.IsZero() {
+		o.Accounts = []covey.Address{account}
+	}
+	return o
+}
+
+// rejects reports whether a mail rule rejects a recipient, and if so adds a step that names it.
+func (e *explanation) rejects(from mailrule.Origin, to covey.Address) bool {
+	_, relayed := e.table.ForRelay(from.Client)
+	relayed = relayed && len(from.Accounts) == 0
+	if relayed { // the rules see the relay's client
+		from.Client = netip.Addr{}
+	}
+	check := directory.MailRules{Directory: e.dir}.Table().Begin(from, nil)
+	rule := check.Recipient(delivery.RuleRecipient(e.dir, from, to))
+	switch {
+	case rule == nil || rule.Action != mailrule.Reject:
+		return false
+	case from.Forward:
+		e.add(to.String(), "", fmt.Sprintf("not forwarded by %s, but kept in a mailbox: rejected by rule %s", from.Sender, rule.Name))
+	case relayed:
+		e.add(to.String(), "", "filed in Junk by rule "+rule.Name+", because a rejection would make the relay bounce it")
+	default:
+		e.add(to.String(), "", "rejected by rule "+rule.Name+": "+rule.Text)
+	}
+	return true
 }
 
 func (e *explanation) add(address, route, result string) {
@@ -142,6 +178,13 @@ func (e *explanation) local(x directory.Expansion) {
 	for _, f := range x.External {
 		if f.Application {
 			e.application(f)
+			continue
+		}
+		from := mailrule.Origin{Sender: f.Via, Forward: true}
+		if f.Account != 0 {
+			from.Accounts = []covey.Address{f.Via}
+		}
+		if e.rejects(from, f.To) {
 			continue
 		}
 		e.remote(cmp.Or(e.dir.AliasOf(f.Via.Domain), f.Via.Domain), f.To, fmt.Sprintf("forwarded by %s", f.Via))

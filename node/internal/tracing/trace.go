@@ -231,6 +231,15 @@ func describeEntry(id covey.NodeID, e *maillog.Entry) admin.Traced {
 	if t.Delivery == (covey.DeliveryID{}).String() { // earlier versions logged this for a rejected message
 		t.Delivery = ""
 	}
+	switch { // front ends show the first of these that is set
+	case e.Rules == "":
+	case t.Reason != "":
+		t.Reason += "; " + e.Rules
+	case t.Verdict != "":
+		t.Verdict += "; " + e.Rules
+	default:
+		t.Verdict = e.Rules
+	}
 	if !e.Until.IsZero() {
 		t.Until = &e.Until
 	}

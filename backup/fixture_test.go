@@ -19,6 +19,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/mailrule"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/transfer"
@@ -121,6 +122,7 @@ type fixture struct {
 	id       covey.ClusterID
 	parents  []directory.Ancestor
 	domains  []directory.DumpedDomain
+	rules    []mailrule.Rule
 	texts    map[string][]byte
 	audit    []directory.AuditEntry
 	cluster  *mailboxtest.Cluster
@@ -180,7 +182,7 @@ func (f *fixture) account(id covey.AccountID) transfer.Account {
 func address(id covey.AccountID) string { return fmt.Sprintf("user%d@example.org", id) }
 
 func (f *fixture) dump(_ context.Context, fn func(*directory.Dump) error) error {
-	head := &directory.DumpHead{Cluster: f.id.String(), Shards: uint32(f.shards), Version: fmt.Sprint(f.accounts + len(f.domains)), Secrets: [][]byte{[]byte("cluster secret")}}
+	head := &directory.DumpHead{Cluster: f.id.String(), Shards: uint32(f.shards), Version: fmt.Sprint(f.accounts + len(f.domains) + len(f.rules)), Secrets: [][]byte{[]byte("cluster secret")}}
 	head.Ancestors, head.Texts = f.parents, f.texts
 	err := fn(&directory.Dump{Head: head})
 	if err == nil && f.domains != nil {
@@ -194,6 +196,9 @@ func (f *fixture) dump(_ context.Context, fn func(*directory.Dump) error) error 
 			})
 		}
 		err = fn(&page)
+	}
+	if err == nil && f.rules != nil {
+		err = fn(&directory.Dump{Rules: f.rules})
 	}
 	if err == nil && f.audit != nil {
 		err = fn(&directory.Dump{Audit: f.audit})

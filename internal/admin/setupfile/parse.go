@@ -42,6 +42,7 @@ func (s Source) Parse(text []byte) (Document, error) {
 	top.each("account", func(t *table) { doc.Accounts = append(doc.Accounts, s.readAccount(t)) })
 	top.each("alias", func(t *table) { doc.Aliases = append(doc.Aliases, readAlias(t)) })
 	top.each("route", func(t *table) { doc.Routes = append(doc.Routes, s.readRoute(t)) })
+	top.each("rule", func(t *table) { doc.Rules = append(doc.Rules, readRule(t)) })
 	top.section("backup", func(t *table) { doc.Backup = s.readBackup(t) })
 	top.rejectUnknown()
 	if err := problems.Err(s.Name); err != nil {

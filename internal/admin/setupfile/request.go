@@ -46,6 +46,7 @@ const (
 	KindAccount Kind = "account"
 	KindAlias   Kind = "alias"
 	KindRoute   Kind = "route"
+	KindRule    Kind = "rule"
 	KindBackup  Kind = "backup"
 )
 

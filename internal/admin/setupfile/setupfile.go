@@ -25,7 +25,8 @@ type Document struct {
 	Domains  []Domain
 	Accounts []Account
 	Aliases  []Alias
-	Routes   []Field[Route] `json:",omitempty"`
+	Routes   []Field[Route]      `json:",omitempty"`
+	Rules    []Field[admin.Rule] `json:",omitempty"`
 	Backup   *Backup
 }
 

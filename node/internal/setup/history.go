@@ -21,7 +21,7 @@ const firstCaller = "setup file"
 // A nil history is that of covey apply, which overrides earlier changes.
 type history struct {
 	accounts  map[string]bool // those that the set-up has created
-	byHand    map[string]bool // domains, accounts, aliases and routes that anybody else has changed
+	byHand    map[string]bool // domains, accounts, aliases, routes and rules that anybody else has changed
 	settings  map[string]bool // settings that anybody else has changed, by field
 	backupSet bool            // somebody else has changed the backup setting
 }
@@ -86,6 +86,8 @@ func (h *history) add(d *directory.Service, e directory.AuditEntry) {
 		kind, match, _ := strings.Cut(e.Target, " ")
 		match, _ = routing.NormalizeMatch(routing.Kind(kind), match) // the operation has accepted it
 		h.byHand[admin.RouteKey{Kind: kind, Match: match}.Name()] = true
+	case e.Operation == admin.RuleAdd || e.Operation == admin.RuleRemove:
+		h.byHand[ruleKey(e.Target)] = true
 	case strings.Contains(e.Target, "@"):
 		h.byHand[nameOf(canonical(d.DomainName, e.Target))] = true
 	case slices.Contains([]string{admin.DomainRemove, admin.DomainRequire, admin.DomainLanguage, admin.DomainColleagues, admin.DomainSet}, e.Operation):

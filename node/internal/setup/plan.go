@@ -70,6 +70,7 @@ func newPlan(ctx context.Context, a *Applier, r setupfile.Request, past *history
 	p.planAliases(ctx, doc.Aliases)
 	p.planPostmaster(ctx, postmaster)
 	p.planRoutes(ctx, otherRoutes)
+	p.planRules(doc.Rules)
 	if doc.Backup != nil {
 		p.planBackup(ctx, doc.Backup)
 	}

@@ -1,0 +1,105 @@
+package mailrules
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
+)
+
+func newSimulator(t testing.TB) *Service {
+	trial := rule("trial", "", "reject", conditions{HELO: one("trial")})
+	trial.LogOnly = true
+	return newService(t, directory.Level,
+		trial,
+		rule("boss", "", "allow", conditions{Senders: one("boss@b.test")}),
+		rule("bounce", "", "junk", conditions{Senders: one("<>")}),
+		rule("plain", "", "reject", conditions{Clients: one("192.0.2.0/24"), TLS: "no"}),
+		rule("closed", "", "reject", conditions{Recipients: one("ann@a.test")}),
+		rule("rival", "outgoing", "reject", conditions{Accounts: one("ann@a.test"), Recipients: one("*@rival.test")}),
+		rule("lottery", "", "junk", conditions{Headers: one("Subject: *won*")}),
+		rule("listed", "", "reject", conditions{Spam: one("dnsbl")}),
+		rule("large", "", "reject", conditions{Larger: 100}))
+}
+
+func TestSimulation(t *testing.T) {
+	s := newSimulator(t)
+	if _, err := s.cfg.Directory.RenameAccount(t.Context(), covey.Address{Local: "ann", Domain: "a.test"}, covey.Address{Local: "anna", Domain: "a.test"}); err != nil {
+		t.Fatal(err)
+	}
+	const won = "Subject: =?utf-8?q?You_WON?=\n\nhi\n"
+	sized := func(n int) []byte { return []byte("A: b\n\n" + strings.Repeat("x", n-10)) } // n bytes in SMTP
+	for name, tc := range map[string]struct {
+		query admin.RuleQuery
+		want  string
+	}{
+		"nothing":            {admin.RuleQuery{}, "accept"},
+		"LF":                 {admin.RuleQuery{Message: []byte(won)}, "junk lottery"},
+		"byte order mark":    {admin.RuleQuery{Message: []byte("\ufeff" + won)}, "junk lottery"},
+		"mbox":               {admin.RuleQuery{Message: []byte("From a@b.test Fri Jan  1 10:00:00 2027\n" + won)}, "junk lottery"},
+		"at the size":        {admin.RuleQuery{Message: sized(100)}, "accept"},
+		"above the size":     {admin.RuleQuery{Message: sized(101)}, "reject large"},
+		"largest":            {admin.RuleQuery{Message: sized(maxMessage)}, "reject large"},
+		"From":               {admin.RuleQuery{Message: []byte("From: B <boss@b.test>\n" + won)}, "accept boss"},
+		"Return-Path":        {admin.RuleQuery{Message: []byte("From: boss@b.test\nreturn-path: <>\n" + won)}, "junk bounce"},
+		"path in the body":   {admin.RuleQuery{Message: []byte(won + "Return-Path: <>\n")}, "junk lottery"},
+		"given sender":       {admin.RuleQuery{Message: []byte("Return-Path: <>\n" + won), From: "<boss@b.test>"}, "accept boss"},
+		"junk, no message":   {admin.RuleQuery{From: "<>"}, "junk bounce"},
+		"no TLS":             {admin.RuleQuery{Client: "192.0.2.1", Message: []byte(won)}, "reject plain"},
+		"TLS":                {admin.RuleQuery{Client: "192.0.2.1", TLS: true}, "accept"},
+		"spam":               {admin.RuleQuery{Spam: "DNSBL"}, "reject listed"},
+		"log only":           {admin.RuleQuery{HELO: "trial", To: []string{"x@a.test", "y@a.test"}}, "accept trial:x@a.test trial:y@a.test"},
+		"all recipients":     {admin.RuleQuery{To: one("Ann+x@a.test")}, "reject closed:Ann+x@a.test"},
+		"one recipient":      {admin.RuleQuery{To: []string{"ann@a.test", "x@a.test"}, Message: []byte(won)}, "junk closed:ann@a.test lottery"},
+		"renamed account":    {admin.RuleQuery{Account: "Anna@a.test", To: one("x@rival.test")}, "reject rival:x@rival.test"},
+		"only outgoing":      {admin.RuleQuery{Account: "anna@a.test", To: one("x@b.test"), Message: []byte(won)}, "accept"},
+		"local one rejected": {admin.RuleQuery{Account: "anna@a.test", To: []string{"ann@a.test", "x@b.test"}, Message: []byte(won)}, "accept closed:ann@a.test"},
+	} {
+		result, err := s.Test(t.Context(), tc.query)
+		got := result.Outcome
+		for _, m := range result.Matches {
+			got += " " + strings.TrimSuffix(m.Rule+":"+m.Recipient, ":")
+		}
+		if err != nil || got != tc.want {
+			t.Errorf("%s: got %q, %v, want %q", name, got, err, tc.want)
+		}
+	}
+}
+
+func TestSimulationRejectsBadInput(t *testing.T) {
+	s := newSimulator(t)
+	for name, tc := range map[string]struct {
+		query admin.RuleQuery
+		want  covey.Kind
+	}{
+		"PDF":        {admin.RuleQuery{Message: []byte("%PDF-1.4\n")}, covey.Invalid},
+		"UTF-16":     {admin.RuleQuery{Message: []byte("\xff\xfeT\x00o\x00:\x00")}, covey.Invalid},
+		"too large":  {admin.RuleQuery{Message: make([]byte, maxMessage+1)}, covey.Limit},
+		"recipients": {admin.RuleQuery{To: slices.Repeat(one("a@a.test"), maxRecipients+1)}, covey.Limit},
+		"recipient":  {admin.RuleQuery{To: one("a.test")}, covey.Invalid},
+		"sender":     {admin.RuleQuery{From: "a.test"}, covey.Invalid},
+		"account":    {admin.RuleQuery{Account: "nobody@a.test"}, covey.NotFound},
+		"client":     {admin.RuleQuery{Client: "192.0.2.0/24"}, covey.Invalid},
+		"spam":       {admin.RuleQuery{Spam: "yes"}, covey.Invalid},
+	} {
+		if _, err := s.Test(t.Context(), tc.query); !errors.Is(err, tc.want) {
+			t.Errorf("%s: got %v, want %v", name, err, tc.want)
+		}
+	}
+}
+
+func FuzzSimulation(f *testing.F) {
+	s := newSimulator(f)
+	for _, seed := range []string{"From ", "\ufeffA:", "From x\nReturn-Path:\n <a@b>\n\n", "Return-Path: <\r"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if _, err := s.Test(t.Context(), admin.RuleQuery{Message: text}); err != nil && !errors.Is(err, covey.Invalid) {
+			t.Error(err)
+		}
+	})
+}

@@ -9,9 +9,9 @@ import (
 
 func TestConditions(t *testing.T) {
 	for want, c := range map[string]admin.RuleConditions{
-		"attachment *.exe, *.js":               {Attachments: []string{"*.exe", "*.js"}},
-		"helo a, b and 2 more":                 {HELO: []string{"a", "b", "c", "d"}},
-		"tls no; sender <>; larger than 1 KiB": {TLS: "no", Senders: []string{"<>"}, Larger: 1024},
+		"attachment *.exe, *.js":                 {Attachments: []string{"*.exe", "*.js"}},
+		"helo a, b and 2 more":                   {HELO: []string{"a", "b", "c", "d"}},
+		"tls no; sender <>; larger than 1.0 KiB": {TLS: "no", Senders: []string{"<>"}, Larger: 1024},
 
 		"header Subject: a, subject: c; header From: b": {Headers: []string{"Subject: a", "From: b", "subject: c"}},
 	} {

@@ -10,7 +10,7 @@ import (
 // suggestedCommand matches a suggestion to run a command that acts on a node. Without backquotes,
 // the end of a command is known only if it has no arguments other than flags and placeholders.
 var suggestedCommand = regexp.MustCompile(
-	"`covey (?:alias|audit|backup|check|cluster|deleted|domain|junk|node|passwd|queue|secret list|sending|spam|status|trace|undelete|user)\\b[^`\n]*(?:` on (?:it|each|node|that|the standby|the other|the node)\\b)?" +
+	"`covey (?:alias|audit|backup|check|cluster|deleted|domain|junk|mail|node|passwd|queue|rule|secret list|sending|spam|status|trace|undelete|user)\\b[^`\n]*(?:` on (?:it|each|node|that|the standby|the other|the node)\\b)?" +
 		`|\bcovey (?:status|queue (?:list|release)|backup set|cluster (?:recover|give-up)|restore --lost-shards|domain add DOMAIN|user set ADDRESS)\b(?: --[a-z-]+| [A-Z]+\b)*`)
 
 // advice adds --data and --config, if they were given, to the commands that text suggests. Pasted

@@ -25,12 +25,13 @@ Manage accounts
   role, token, audit      Manage admin roles and API tokens; see who did what
 Control mail flow
   queue, sending, route   Manage queued mail, sending limits and mail routes
-  spam, junk              Train the spam filter; allow or block senders
+  spam, junk, rule        Train the spam filter; block senders or content
   sendmail, hostmail      Send mail from cron and scripts; turn that on or off
   deliver                 Deliver a message for an MTA
 Manage stored mail
   backup, restore         Make backups, and restore from them
   import, export          Copy mail from other servers or files, or to files
+  mail                    Find messages across accounts, and remove them
   undelete, deleted       Recover deleted mail, or list and purge it
   check, compact          Verify stored data; free disk space
 Monitor and troubleshoot

@@ -67,6 +67,8 @@ type commands struct {
 	Route    routeCmd    `cmd:"" help:"Manage routes: relays, split domains, devices, gateways, journals and host names."`
 
 	Junk junkCmd `cmd:"" help:"Manage allow and block lists, and each account's spam filing."`
+	Rule ruleCmd `cmd:"" help:"Manage the rules that reject incoming and outgoing mail, or file it in Junk."`
+	Mail mailCmd `cmd:"" help:"Search for messages across accounts, remove them, or undo a removal."`
 
 	Undelete undeleteCmd `cmd:"" help:"Recover deleted messages and folders, or a removed account."`
 	Deleted  deletedCmd  `cmd:"" help:"List or purge deleted mail that can still be recovered."`

@@ -14,7 +14,7 @@ import (
 var synonyms = map[string]string{
 	"create": "add", "new": "add", "delete": "remove", "del": "remove", "rm": "remove", "ls": "list", "info": "show",
 	"edit": "set", "change": "set", "modify": "set", "update": "set", "flush": "retry", "password": "passwd", "start": "serve", "run": "serve",
-	"users": "user", "account": "user", "accounts": "user", "domains": "domain", "aliases": "alias", "nodes": "node",
+	"users": "user", "account": "user", "accounts": "user", "domains": "domain", "aliases": "alias", "nodes": "node", "rules": "rule",
 }
 
 // hints maps commands that users may try, but that do not exist, to advice on what to do instead.
@@ -69,6 +69,9 @@ func explain(err error, args []string) string {
 	node := parse.Context.Selected()
 	if m := unknownFlag.FindStringSubmatch(text); m != nil && strings.HasPrefix(m[1], "--pass") && (path == "user add" || path == "user set" || path == "passwd") {
 		return text + ": " + passwordHint
+	}
+	if m := unknownFlag.FindStringSubmatch(text); m != nil && !strings.HasPrefix(m[1], "--") && (path == "mail search" || path == "mail remove") {
+		return m[0] + ": if a search term starts with a hyphen, put the whole query last, after --"
 	}
 	m := unexpectedArgument.FindStringSubmatch(text)
 	switch {
@@ -143,6 +146,9 @@ func flagsLast(args []string) []string {
 			break
 		}
 		first, args = append(first, args[:n]...), args[n:]
+	}
+	if i := slices.Index(args, "--"); i >= 0 { // what follows it is not read as flags
+		return slices.Concat(args[:i], first, args[i:])
 	}
 	return slices.Concat(args, first)
 }

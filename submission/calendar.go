@@ -49,12 +49,11 @@ func (s *Service) SendCalendar(ctx context.Context, account directory.Account, m
 	positions := make([]int, len(m.To))
 	rcpts := Recipients{Resolver: s.cfg.Delivery, User: &account, From: m.From, Max: s.cfg.MaxRecipients}
 	rcpts.Rules = delivery.BeginRules(s.cfg.Directory, delivery.RuleOrigin{Account: &account, Sender: m.From})
-	session := s.Session(Client{Account: account})
 	for i, to := range m.To {
 		outcomes[i] = senderErr
 		if senderErr == nil {
 			positions[i], outcomes[i] = rcpts.Add(ctx, to)
-			session.logRejection(&rcpts, to, outcomes[i])
+			s.cfg.logRejection(&rcpts, "", to, outcomes[i])
 		}
 	}
 	if len(rcpts.List) == 0 {

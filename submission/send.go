@@ -222,7 +222,7 @@ func (s *Session) newTransaction(ctx context.Context, f *Fields, rules *director
 		for _, to := range list {
 			count := len(rcpts.List)
 			if _, err := rcpts.Add(ctx, to.Address); err != nil {
-				s.logRejection(&rcpts, to.Address, err)
+				s.cfg.logRejection(&rcpts, s.user.Remote, to.Address, err)
 				return nil, err
 			}
 			if _, utf8 := headerAddress(to); utf8 && len(rcpts.List) > count {
@@ -238,14 +238,14 @@ func (s *Session) newTransaction(ctx context.Context, f *Fields, rules *director
 }
 
 // logRejection logs a recipient for covey trace if a mail rule has rejected it.
-func (s *Session) logRejection(list *Recipients, to covey.Address, err error) {
+func (c *Config) logRejection(list *Recipients, remote string, to covey.Address, err error) {
 	rejection, ok := errors.AsType[*mailrule.Rejection](err)
 	if !ok {
 		return
 	}
-	s.cfg.Logger.Info("recipient refused", "txn", NewID(), "listener", s.cfg.Listener, "remote", s.user.Remote,
+	c.Logger.Info("recipient refused", "txn", NewID(), "listener", c.Listener, "remote", remote,
 		"from", list.From.String(), "to", to.String(), "code", smtpCode(err), "err", rejection.Error(),
-		"user", s.user.Account.Actor().Address.String(), list.Rules.LogAttr())
+		"user", list.User.Actor().Address.String(), list.Rules.LogAttr())
 }
 
 // deliver passes a stored draft to the delivery service, without its private header fields.

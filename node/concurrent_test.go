@@ -23,7 +23,7 @@ var notRaced = map[string][]string{
 		admin.CompactStatus, admin.UserLeaving, admin.OIDCShow, admin.AccountsShow, admin.AccountsTry, admin.UserMoving,
 		admin.RebalancePlan, admin.RebalanceStatus, admin.TokenList, admin.RouteList, admin.RouteTest, admin.SecretList,
 		admin.UserReview, admin.Compare, admin.CompareContents, admin.NodeStatus, admin.DiagnoseNode, admin.NodeCheck, admin.NodeLoss,
-		admin.SwitchStatus, admin.UserInShard, string(ops.UserExport),
+		admin.SwitchStatus, admin.UserInShard, string(ops.UserExport), admin.RuleList, admin.RuleTest, admin.MailSearch,
 	},
 	"changes the nodes that the test runs through, or needs a pair or a lost quorum": {
 		admin.NodeDrain, admin.NodeRemove, admin.NodeReplace, admin.NodeGiveUp, admin.ClusterSwitch, admin.ClusterPair, admin.ClusterFinalize,
@@ -52,6 +52,8 @@ func TestNoAcknowledgedChangeIsLost(t *testing.T) {
 	r.changeAccess()
 	r.changeSpamLists()
 	r.changeRoutes()
+	r.changeRules()
+	r.removeMail()
 	r.changeReceiverLimits()
 	r.changeBackups()
 	r.changeCluster()

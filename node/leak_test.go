@@ -241,6 +241,8 @@ func (l *leakTest) sendServiceSecrets() {
 	oidc := func(issuer string) admin.OIDCRequest {
 		return admin.OIDCRequest{Issuer: issuer, ClientID: ssotest.ClientID, ClientSecret: secretMark}
 	}
+	message := []byte("From: a@example.net\r\nSubject: " + secretMark + "\r\n\r\n" + secretMark + "\r\n")
+	l.cases(admin.RuleTest, admin.RuleQuery{Message: message}, admin.RuleQuery{Message: message, Client: "no address"})
 	provider := ssotest.New(l.t)
 	login := "user:" + secretMark + "@" + l.broken
 	for _, url := range []string{login, "https://" + login, "https://" + l.broken + "/?token=" + secretMark} {

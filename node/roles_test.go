@@ -37,6 +37,7 @@ var operatorOperations = []string{
 	admin.ClusterSet, admin.ClusterRecover, admin.ClusterRenew, admin.ClusterRestored, admin.ShardRecreate, admin.SecretList, admin.SecretRotate,
 	admin.ClusterSwitch, admin.ClusterPair, admin.ClusterFinalize, admin.SwitchStatus,
 	admin.HostMailEnable, admin.HostMailDisable, admin.RouteAdd, admin.RouteList, admin.RouteRemove, admin.RouteTest,
+	admin.RuleAdd, admin.RuleList, admin.RuleRemove, admin.RuleTest,
 	admin.CompactStart, admin.CompactStop, admin.CompactStatus,
 	string(ops.DomainAddWithOptions),
 	string(ops.QueuePauses), string(ops.QueueLimits), string(ops.QueueLimit), string(ops.DomainRemoveAll), string(ops.UserExport),
@@ -384,6 +385,7 @@ func (f *tenants) cases() map[string][]roleCase {
 		admin.AuditList: requests[admin.AuditRequest, admin.AuditPage]{n}.allow(admin.AliasAdd, admin.AuditRequest{}),
 	}
 	maps.Copy(all, f.shareCases(foreign, admins))
+	maps.Copy(all, f.mailRemovalCases(domains, slices.Concat(foreign, byID, admins, adminIDs)))
 	maps.Copy(all, f.domainSettingCases(domains))
 	return all
 }

@@ -344,6 +344,17 @@ var stateRequests = []stateRequest{
 		effect:  func(c *stateCase) bool { return len(call(c.t, c.n, ops.DeletedList, c.deleted()).Items) == 0 },
 	},
 	{
+		name: "remove-mail",
+		send: func(c *stateCase) {
+			search := recentMailOf(c.address)
+			found := stateCall(c, ops.MailSearch, search)
+			stateCall(c, ops.MailRemove, admin.MailRemoveRequest{MailQuery: search.MailQuery, Refs: refsOf(found)})
+		},
+		effect: func(c *stateCase) bool {
+			return len(call(c.t, c.n, ops.MailSearch, recentMailOf(c.address)).Matches) == 0
+		},
+	},
+	{
 		name:   "remove",
 		send:   func(c *stateCase) { stateCall(c, ops.UserRemove, c.name()) },
 		effect: func(c *stateCase) bool { return !c.exists() },

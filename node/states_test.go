@@ -70,7 +70,7 @@ var stateTable = []accountState{
 	{"on the old server", (*stateCase).leaveOnOldServer, onceMoved, stateExceptions{
 		"show find name alias import device hostmail": takesEffect,
 		"uninvite unlink unrole unblock release drop": takesEffect,
-		"spam purge-deleted":                          takesEffect,
+		"spam purge-deleted remove-mail":              takesEffect,
 		"copy-from copy-to undelete restore":          moveFirst,
 		"move":                                        rejectedWith("when that has finished", (*stateCase).moveHere),
 		"rename":                                      rejectedWith("after it has moved", (*stateCase).moveHere),
@@ -85,6 +85,8 @@ var stateTable = []accountState{
 	{"removed", (*stateCase).remove, undeleteFirst, stateExceptions{
 		"find purge purge-deleted revive undelete undelete-account": takesEffect,
 		"invite import hostmail":                                    takesEffect, // on a new account, because the address is free
+
+		"remove-mail": takesEffect, // so that the message does not return with the account
 
 		"unlink unrole unshare": rejectedWith("has already ended", nil),
 		"invite-all":            rejectedWith("there is no such account", nil),
@@ -113,14 +115,17 @@ var withoutAccount = slices.Concat(
 		admin.UserList, admin.UserSearch, admin.UserInShard, admin.UserRemoved, admin.UserNearlyFull, admin.DeletedAccounts,
 		admin.SendingHeld, admin.SendingLimits, admin.RoleList, admin.AuditList, admin.Trace, admin.DanglingList,
 	},
+	// This acts on every account from which a removal took mail.
+	[]string{admin.MailUndo},
 	// These show the progress of a job.
 	[]string{admin.UserCopy, admin.UserMoving},
 	// These act on the counts of failed logins, whatever the state of the account.
 	[]string{admin.LoginBlocks, admin.LoginUnblock},
-	// These act on an alias, a route, the queue, a token or a source of accounts.
+	// These act on an alias, a rule, a route, the queue, a token or a source of accounts.
 	[]string{
 		admin.AliasSet, admin.AliasRemove, admin.AliasList, admin.AliasShow, admin.AliasMembers, admin.AliasMembersAdd,
 		admin.AliasMembersRemove, admin.AliasSendersAdd, admin.AliasSendersRemove,
+		admin.RuleAdd, admin.RuleList, admin.RuleRemove, admin.RuleTest,
 		admin.RouteList, admin.RouteRemove, admin.RouteTest, admin.HostMailDisable,
 		string(ops.QueuePauses), string(ops.QueueLimits), string(ops.QueueLimit),
 		admin.QueueList, admin.QueueHold, admin.QueueReplies, admin.OutgoingMail, admin.TokenCreate, admin.TokenList, admin.TokenRevoke,

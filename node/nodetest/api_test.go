@@ -233,6 +233,12 @@ var apiBodies = map[string]string{
 	"change_accounts": `{"action":"disable","addresses":["u0@example.org"]}`,
 	"set_share":       `{"send_as":true}`,
 
+	"create_rule":       `{"name":"big","larger":1000000,"action":"junk"}`,
+	"test_rules":        `{"from":"u0@example.org"}`,
+	"search_mail":       `{"query":"body","domain":"example.org"}`,
+	"remove_mail":       `{"query":"body","account":"u0@example.org","refs":["x"]}`,
+	"undo_mail_removal": `{"id":"x"}`,
+
 	"set_calendar_share":     `{"read_only":true}`,
 	"update_receiver_limits": `{"per_hour":600}`,
 
@@ -262,7 +268,7 @@ func TestAPIRoles(t *testing.T) {
 	id := op.list("/queue?", 1, "id")[0]
 	names := strings.NewReplacer("/api/v1", "", "/aliases/{address}", "/aliases/team@example.org", "{address}", "u0@example.org", "{target}", "u1@example.org",
 		"{delegate}", "u1@example.org", "{domain}", "example.org", "{selector}", "s1", "{id}", id, "{node}", op.n.Name(), "{sender}", "far.example",
-		"{kind}", "sender", "{match}", "example.org", "{receiver}", "google.com")
+		"{kind}", "sender", "{match}", "example.org", "{receiver}", "google.com", "{rule}", "big")
 	state := func() (all []string) {
 		for _, path := range []string{"/domains", "/accounts/u0@example.org", "/aliases", "/admins", "/queue", "/cluster/rebalance"} {
 			all = append(all, op.want(200, "GET "+path, "").text)
@@ -282,7 +288,7 @@ func TestAPIRoles(t *testing.T) {
 			if method == "get" {
 				op.want(200, request, "")
 			}
-			operatorOnly := under("/nodes", "/cluster", "/backups", "/tokens", "/routes")
+			operatorOnly := under("/nodes", "/cluster", "/backups", "/tokens", "/routes", "/rules")
 			// These two quote the user's filters and signatures.
 			if method == "get" && !operatorOnly && !under("/accounts/{address}/review", "/accounts/{address}/leaving") {
 				readOnly.want(200, request, "")
@@ -296,6 +302,8 @@ func TestAPIRoles(t *testing.T) {
 				r = other.want(404, request, body)
 			case under("/accounts/bulk"): // the outcome repeats the address
 				other.want(200, request, body, `"failed":1`, "only your own domains")
+			case under("/mail/undo"): // the request names no domain; see TestAPIDomainAdminRemovesOnlyOwnMail
+				r = other.want(422, request, body)
 			case under("/queue/"):
 				r = other.want(200, request, body, `"messages":0`)
 			case operatorOnly || under("/admins", "/settings", "/dmarc-exceptions", "/spam", "/receiver-") || method != "get" || strings.Contains(path, "{"):

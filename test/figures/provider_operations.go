@@ -126,6 +126,8 @@ func readOperations() []step {
 		repeated(ops.RoleList, admin.Empty{}),
 		repeated(ops.TokenList, admin.Empty{}),
 		repeated(ops.RouteList, admin.Empty{}),
+		repeated(ops.RuleList, admin.Empty{}),
+		repeated(ops.RuleTest, admin.RuleQuery{From: siteSubject, To: []string{siteAlias}}),
 	}
 }
 
@@ -217,6 +219,38 @@ func deleteSpareMail(_ context.Context, s *site) error {
 	return errors.Join(runIMAP(c, `STORE 1 +FLAGS (\Deleted)`), runIMAP(c, "EXPUNGE"))
 }
 
+func removalOperations() []step {
+	var request admin.MailRemoveRequest
+	var removal admin.MailRemoval
+	receive := func(_ context.Context, s *site) error { return s.receive(siteSubject, 1) }
+	search := func(ctx context.Context, s *site) error {
+		request = admin.MailRemoveRequest{MailQuery: admin.MailQuery{Query: "newer_than:1d", Account: siteSubject}}
+		page, err := ops.MailSearch.Call(ctx, s.admin, admin.MailSearchRequest{MailQuery: request.MailQuery})
+		if len(page.Matches) > 0 {
+			request.Refs = []string{page.Matches[0].Ref}
+		}
+		return err
+	}
+	remove := func(ctx context.Context, s *site) (err error) {
+		removal, err = ops.MailRemove.Call(ctx, s.admin, request)
+		return err
+	}
+	undo := func(ctx context.Context, s *site) error {
+		for r := (admin.MailUndoRequest{ID: removal.ID}); ; {
+			page, err := ops.MailUndo.Call(ctx, s.admin, r)
+			if err != nil || page.Next == "" {
+				return err
+			}
+			r.After = page.Next
+		}
+	}
+	return []step{
+		{admin.MailSearch, oneThing, receive, search},
+		{admin.MailRemove, oneThing, inOrder(receive, search), remove},
+		{admin.MailUndo, everything, inOrder(receive, search, remove), undo},
+	}
+}
+
 func settingOperations() []step {
 	alias := func(target string) func(*site) admin.Alias {
 		return func(s *site) admin.Alias {
@@ -284,6 +318,11 @@ func settingOperations() []step {
 			return admin.RouteRequest{Route: admin.Route{RouteKey: route(s), RouteOptions: admin.RouteOptions{Via: s.relayAddr}}}
 		}),
 		operation(ops.RouteRemove, route),
+		operation(ops.RuleAdd, func(s *site) admin.RuleRequest {
+			senders := admin.RuleConditions{Senders: []string{"*@" + s.newDomain()}}
+			return admin.RuleRequest{Rule: admin.Rule{Name: fmt.Sprint("rule", s.round), RuleConditions: senders, Action: "junk"}}
+		}),
+		operation(ops.RuleRemove, func(s *site) admin.Name { return admin.Name{Name: fmt.Sprint("rule", s.round)} }),
 		operation(ops.QueueLimit, func(s *site) ops.LimitRequest {
 			host, _, _ := net.SplitHostPort(s.relayAddr)
 			return ops.LimitRequest{Receiver: host, LimitChange: ops.LimitChange{PerConnection: new(100 + s.round)}}

@@ -19,7 +19,7 @@ import (
 // commonSteps run on every installation, in this order. Those that start background work come late.
 func commonSteps() []step {
 	return slices.Concat(nodeSteps(), consoleSteps(), mailSteps(),
-		readOperations(), accountOperations(), settingOperations(), backupOperations(), longOperations())
+		readOperations(), accountOperations(), removalOperations(), settingOperations(), backupOperations(), longOperations())
 }
 
 func nodeSteps() []step {
@@ -111,7 +111,7 @@ func consoleSteps() []step {
 	}
 	return slices.Concat(
 		pageSteps("console", oneThing, login, `/cluster /cluster?part=map /cluster/pair /cluster/compact
-			/domains/show?name=DOMAIN /domains/show?name=DOMAIN&usage=yes /aliases /aliases/new /aliases/show?address=ALIAS /routes
+			/domains/show?name=DOMAIN /domains/show?name=DOMAIN&usage=yes /aliases /aliases/new /aliases/show?address=ALIAS /routes /rules /rules/edit /mail
 			/trace?q=USER /queue /queue/messages?domain=REMOTE /sending /sending/account?address=USER
 			/spam /spam/lists /spam/verdicts /backups /audit /tokens /security /settings
 			/accounts /accounts?domain=DOMAIN /accounts/suggest?q=user0 /accounts/new /accounts/import /accounts/removed

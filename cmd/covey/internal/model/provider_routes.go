@@ -29,6 +29,9 @@ const (
 func unusedRoutes() map[string]string {
 	return map[string]string{
 		"create_key": "generating a key costs more than a run",
+
+		"remove_mail":       "needs the references from a search; TestAPIDomainAdminRemovesOnlyOwnMail has two customers",
+		"undo_mail_removal": "needs the ID of a removal; the same test has it",
 	}
 }
 
@@ -80,6 +83,7 @@ func accountRoutes() []adminRoute {
 		{"exempt_list", `PUT /accounts/$A/dmarc-exceptions/far.test/$C-list.far.test`, 0},
 		{"list_exempt_lists", `GET /accounts/$A/dmarc-exceptions`, 0},
 		{"unexempt_list", `DELETE /accounts/$A/dmarc-exceptions/far.test/$C-list.far.test`, 0},
+		{"search_mail/account", `POST /mail/search {"query":"newer_than:2d","account":"$A"}`, 0},
 		{"review_account", `GET /accounts/$A/review`, 0},
 		{"secure_account", `POST /accounts/$A/secure {}`, locksOut | stopsMail},
 		{"unblock_account", `POST /accounts/$A/unblock {"force":true}`, 0},
@@ -159,6 +163,8 @@ func domainRoutes() []adminRoute {
 		{"list_nearly_full_accounts", `GET /nearly-full-accounts`, 0},
 		{"list_trace", `GET /trace`, 0},
 		{"list_trace/address", `GET /trace?query=$A`, 0},
+		{"search_mail", `POST /mail/search {"query":"newer_than:2d","all":true}`, 0},
+		{"search_mail/domain", `POST /mail/search {"query":"newer_than:2d","domain":"$D"}`, 0},
 		{"list_audit", `GET /audit`, 0},
 
 		// These concern the whole cluster, but are rejected only once the request has been read.

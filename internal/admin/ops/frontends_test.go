@@ -50,6 +50,7 @@ var gaps = []struct {
 
 	{console, "reached through control.StartImport, which runs it in the background", "UserImport"},
 	{console, "UserSearch lists the accounts, with their names and last logins", "UserList"},
+	{console, "not built yet: uploading a message to test the rules; a log-only rule can be tried there", "RuleTest"},
 	{console, "not built yet: changing the limits for a receiver, which the Queue page lists", "QueueLimit"},
 	{console, "not built yet: importing a DKIM key, and moving an account", "KeyImport UserMove"},
 }

@@ -11,6 +11,7 @@ package search
 
 import (
 	"slices"
+	"time"
 
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox/textindex"
@@ -23,6 +24,7 @@ type Query struct {
 	cost     cost     // the most expensive source that the query may need
 	children []*Query // for opAnd, opOr and opNot, cheapest first
 
+	since    time.Time // set by ArrivedSince
 	uids     []storage.UIDRange
 	mailbox  func(*storage.Mailbox) bool
 	metadata func(*storage.Message) bool
@@ -82,6 +84,29 @@ func InMailbox(test func(*storage.Mailbox) bool) *Query { return &Query{op: opMa
 // Metadata matches messages that satisfy the predicate. It is for flags, size, arrival date and
 // IDs: the message passed to the predicate may lack its summary.
 func Metadata(test func(*storage.Message) bool) *Query { return &Query{op: opMetadata, metadata: test} }
+
+// ArrivedSince matches messages that arrived at or after t.
+func ArrivedSince(t time.Time) *Query {
+	q := Metadata(func(m *storage.Message) bool { return !m.Date.Before(t) })
+	q.since = t
+	return q
+}
+
+// Earliest returns a time before which no match has arrived, judging by the ArrivedSince conditions. It
+// returns zero if they set no such limit.
+func (q *Query) Earliest() time.Time {
+	if q.op == opNot || len(q.children) == 0 {
+		return q.since
+	}
+	var times []time.Time
+	for _, child := range q.children {
+		times = append(times, child.Earliest())
+	}
+	if q.op == opAnd {
+		return slices.MaxFunc(times, time.Time.Compare)
+	}
+	return slices.MinFunc(times, time.Time.Compare)
+}
 
 // Summary matches messages whose envelope and MIME structure satisfy the predicate.
 func Summary(test func(*message.Summary) bool) *Query {

@@ -51,13 +51,13 @@ func (p *parser) operator(name, value string) (*search.Query, error) {
 		if !ok {
 			return nil, p.badValue(name, value, p.Lang.T("Use a date like 2024-12-31."))
 		}
-		return search.Metadata(func(m *storage.Message) bool { return m.Date.Before(day) == (name == "before") }), nil
+		return negateIf(name == "before", search.ArrivedSince(day)), nil
 	case "older_than", "newer_than":
 		cutoff, ok := parseAge(value, p.Now)
 		if !ok {
 			return nil, p.badValue(name, value, p.Lang.T("Use an age like 2d (days), 3m (months) or 1y (years)."))
 		}
-		return search.Metadata(func(m *storage.Message) bool { return m.Date.Before(cutoff) == (name == "older_than") }), nil
+		return negateIf(name == "older_than", search.ArrivedSince(cutoff)), nil
 	case "larger", "smaller":
 		n, ok := parseSize(value)
 		if !ok {
@@ -79,6 +79,13 @@ func (p *parser) operator(name, value string) (*search.Query, error) {
 		return nil, p.badValue(name, value, p.Lang.T("This Gmail operator is not supported. To search for it as text, put it in quotes."))
 	}
 	return p.textTerm(name, value)
+}
+
+func negateIf(negate bool, q *search.Query) *search.Query {
+	if negate {
+		return search.Not(q)
+	}
+	return q
 }
 
 // bareID returns the ID in a Message-ID field, without its angle brackets and any comment around them.
@@ -106,7 +113,7 @@ func (p *parser) textTerm(name, value string) (*search.Query, error) {
 	}
 	if isAddressField && p.strict {
 		if want, ok := fullAddress(value); ok {
-			return hasAddress(name, func(a *message.Address) bool { return isAddress(a, want) }), nil
+			return hasAddress(name, func(a *message.Address) bool { return strings.EqualFold(a.Mailbox+"@"+a.Host, want) }), nil
 		}
 	}
 	inFileName := name == "filename" && value != ""
@@ -181,17 +188,6 @@ func fullAddress(value string) (string, bool) {
 	}
 	at := strings.LastIndexByte(value, '@')
 	return value, at > 0 && at < len(value)-1
-}
-
-// isAddress reports whether a is the given address, in any letter case and either IDN form.
-func isAddress(a *message.Address, want string) bool {
-	given := a.Mailbox + "@" + a.Host
-	x, errX := covey.ParseAddress(given)
-	y, errY := covey.ParseAddress(want)
-	if errX != nil || errY != nil {
-		return strings.EqualFold(given, want)
-	}
-	return x.Key() == y.Key()
 }
 
 // badValue returns the error for an invalid operator value.

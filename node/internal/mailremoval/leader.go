@@ -67,6 +67,8 @@ func (w *worker) run(ctx context.Context) (reply, error) {
 		switch {
 		case errors.Is(err, storage.ErrMoved):
 			r.Problem = "the account is being moved to another shard; repeat the command"
+		case errors.Is(err, memory.ErrExhausted):
+			r.Problem = "the server is too busy; repeat the command"
 		case isTemporary(err) && w.Step != undoStep: // a repeated undo would not count what it has restored
 			return reply{}, covey.Errorf(covey.Unknown, "%s in shard %d: %v", w.Step, w.Shard, err)
 		case errors.Is(err, covey.DiskFull):

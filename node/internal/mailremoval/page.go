@@ -1,9 +1,11 @@
 package mailremoval
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/pagesize"
@@ -78,6 +80,7 @@ func (s *Service) page(ctx context.Context, sc *scope, after string, t task) (pa
 		p.changed += replies.of(a).Changed // these are not dropped, because repeating them would count 0
 	}
 	continues := at.Rest != nil
+	at.Rest = nil
 	for _, a := range accounts {
 		r := replies.of(a)
 		if r.notStarted {
@@ -119,11 +122,10 @@ func (sc *scope) next(ctx context.Context, at cursor) (accounts []account, more 
 		accounts, err = sc.list(ctx, at, limit)
 		return accounts, len(accounts) == limit, err
 	}
-	id := sc.only
-	if id == 0 {
-		id = at.ID
+	a, err := sc.byID(ctx, cmp.Or(sc.only, at.ID))
+	if sc.only == 0 && (errors.Is(err, covey.NotFound) || errors.Is(err, errOutside)) { // it has left the scope meanwhile
+		return nil, true, nil
 	}
-	a, err := sc.byID(ctx, id)
 	if at.Rest != nil && at.Shard == a.Shard { // a move renumbers the folders, so the search starts again
 		a.from = *at.Rest
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox/search"
+	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -65,21 +66,35 @@ func (s *scan) folder(ctx context.Context, box *storage.Mailbox, fn func(*found)
 	if box.Messages == 0 || box.ID < s.after.Folder || !s.match.MayMatchIn(box) {
 		return nil
 	}
-	uids := []storage.UIDRange{{First: 1, Last: math.MaxUint32}}
-	if box.ID == s.after.Folder {
-		uids[0].First = covey.UID(min(s.after.Number, math.MaxUint32-1) + 1)
+	if err := s.slot.Yield(); err != nil {
+		return err
 	}
-	if s.only != nil {
-		uids = uidsIn(s.only, box.ID)
-	}
-	if len(uids) == 0 {
-		return nil
+	uids, err := s.uidsToRead(box)
+	if err != nil || len(uids) == 0 {
+		return err
 	}
 	matcher := search.NewUnindexedMatcher(s.match, box)
 	return s.reader.Messages(ctx, storage.Query{Mailbox: box.ID, UIDs: uids}, func(m *storage.Message) error {
 		c := found{ref: ref{position: position{box.ID, uint64(m.UID)}}, folder: box.Name, message: m}
 		return s.visit(ctx, matcher, c, fn)
 	})
+}
+
+func (s *scan) uidsToRead(box *storage.Mailbox) (uids []storage.UIDRange, err error) {
+	if s.only != nil {
+		return uidsIn(s.only, box.ID), nil
+	}
+	first := covey.UID(1)
+	if box.ID == s.after.Folder {
+		first = covey.UID(min(s.after.Number, math.MaxUint32-1) + 1)
+	}
+	if since := s.match.Earliest(); !since.IsZero() {
+		first, err = storage.SkipOlder(s.reader, box, first, since)
+	}
+	if err != nil || first == 0 {
+		return nil, err
+	}
+	return uidset.From(first), nil
 }
 
 // deleted visits the messages that the user could recover.
@@ -144,6 +159,8 @@ func (s *scan) examine(ctx context.Context, matcher *search.Matcher, c *found) (
 	if m.Summary, err = s.reader.Summary(m.Body); err != nil {
 		return false, err
 	}
+	// The memory is held for only one message, because all shards of a node work concurrently.
+	defer s.memory.ShrinkTo(0)
 	if need := readMemory + message.DecodeMemory(m.Summary); !s.memory.TryGrowTo(need) {
 		// A search that holds the memory may be waiting for the slot.
 		if err := s.slot.Pause(func() error { return s.memory.GrowTo(ctx, need) }); err != nil {

@@ -258,7 +258,9 @@ func (c *mailUndoCmd) Run(ctx context.Context, io stdio) error {
 	var errs []error
 	for _, id := range c.IDs {
 		r, err := mailscan.Undo(caller(ctx, c.dataFlags, ops.MailUndo), id)
-		if err == nil && r.Restored == 0 && len(r.Problems) == 0 {
+		if err != nil || len(r.Problems) > 0 {
+			result.Incomplete = true
+		} else if r.Restored == 0 {
 			err = fmt.Errorf("nothing to restore for %s: the ID is unknown, the removal has already been undone, or its messages have expired", id)
 		}
 		errs = append(errs, err)
@@ -266,7 +268,6 @@ func (c *mailUndoCmd) Run(ctx context.Context, io stdio) error {
 		result.Problems = append(result.Problems, r.Problems...)
 	}
 	failure := errors.Join(errors.Join(errs...), incomplete("undo", result.Problems))
-	result.Incomplete = failure != nil
 	if c.JSON {
 		return errors.Join(io.json(result), failure)
 	}

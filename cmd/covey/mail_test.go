@@ -68,6 +68,7 @@ func TestMailSearchRemoveAndUndo(t *testing.T) {
 	r.wantMatches("subject:phish", 6)
 	r.wantMatches("subject:phish is:read", 1)
 	wantText(t, fails(t, "", undo...), "unknown", "already been undone", "expired")
+	wantText(t, covey(t, "", append(undo, "--json")...).out, `"incomplete": false`)
 	wantText(t, r.run("audit"), "subject:phish")
 }
 
@@ -193,6 +194,11 @@ func TestMailRemoveWithAnUnreachableShard(t *testing.T) {
 	var found mailFound
 	if err := json.Unmarshal([]byte(got.out), &found); err != nil || got.code != 1 || !found.Incomplete || len(found.Matches) > 0 {
 		t.Errorf("search: %v, %+v", err, got)
+	}
+
+	got = covey(t, "", "mail", "undo", "0123456789ab", "--json", "--data", data)
+	if got.code != 1 || !strings.Contains(got.out, `"incomplete": true`) || strings.Contains(got.err, "expired") {
+		t.Errorf("undo: %+v", got)
 	}
 
 	down.Start()

@@ -48,8 +48,8 @@ type ruleAddCmd struct {
 func (*ruleAddCmd) Help() string {
 	return `A rule needs at least one condition, and one of --allow, --reject and --junk. All of its
 conditions must match. To give a condition several values, of which one must match, repeat the flag or
-separate the values with commas. A pattern matches the whole decoded text in any letter case; * stands
-for any text, and \* for an asterisk.
+separate the values with commas. A pattern matches the whole decoded text in any letter case. An
+asterisk stands for any text, unless a backslash precedes it.
 
 Rules are tried in order, first for each recipient and then for the message, and the first match decides.
 

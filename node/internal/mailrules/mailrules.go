@@ -130,7 +130,7 @@ func exceptionNotes(allow mailrule.Rule, table []mailrule.Rule) (notes []string)
 		case len(allow.Recipients) > 0 && r.AtMessage():
 			reason = "decides for all recipients of a message"
 		case earlier:
-			reason = "comes first; to change the order, use `covey rule add --replace --before`"
+			reason = "comes first; to move the exception, add it again with --replace and --before"
 		}
 		if reason != "" && !noted[reason] {
 			noted[reason] = true

@@ -2,6 +2,8 @@ package console
 
 import (
 	"cmp"
+	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -25,6 +27,7 @@ type mailPages struct{}
 type mailPage struct {
 	Query, Scope, Name string
 	ID                 string // the removal that is continued or undone
+	NewID              string // for the removal of Found, if there is no ID yet
 	After, Next        string // the cursors at which this round started and ended
 	Incomplete         bool   // this round or an earlier one had problems
 	KeepsDeleted       bool
@@ -91,6 +94,8 @@ func (m mailPages) search(v *request) error {
 		return err
 	}
 	page.Found = &found
+	// The form has the ID, so that a double click or a reload continues one removal instead of splitting it.
+	page.NewID = fmt.Sprintf("%012x", 1+rand.Uint64N(1<<48-1))
 	page.Groups = mailscan.Groups(found.Matches)
 	page.Incomplete = page.Incomplete || len(found.Problems) > 0
 	return v.show("mail", "Remove mail", page)
@@ -109,9 +114,13 @@ func (m mailPages) remove(v *request) error {
 	if len(shown) == 0 {
 		return errNoAction
 	}
+	req := admin.MailRemoveRequest{MailQuery: query, Permanent: v.checked("permanent")}
+	if !req.Permanent {
+		req.ID = cmp.Or(page.ID, v.field("new_id"))
+	}
 	removal, err := mailscan.Remove(func(req admin.MailRemoveRequest) (admin.MailRemoval, error) {
 		return callForScan(v, ops.MailRemove, req)
-	}, admin.MailRemoveRequest{MailQuery: query, ID: page.ID, Permanent: v.checked("permanent")}, shown)
+	}, req, shown)
 	if err != nil {
 		return err
 	}

@@ -7,36 +7,40 @@ import (
 	"testing"
 	"time"
 
-	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/node/admin"
 )
 
 var benchAccounts = flag.Int("accounts", 200, "number of accounts in BenchmarkRecentSearch")
 
-// BenchmarkRecentSearch measures a leader's CPU time for a search in accounts with older messages, of which
-// one in 100 has a recent one. It leaves out the listing of the accounts, which costs the same.
+// BenchmarkRecentSearch measures the CPU time of a search in accounts with older messages, of which one in
+// 100 also has a recent one. It runs on one node, without Raft and HTTP, whose cost does not depend on the
+// number of messages.
 func BenchmarkRecentSearch(b *testing.B) {
+	var addresses []string
+	for i := range *benchAccounts {
+		addresses = append(addresses, fmt.Sprintf("u%d@example.org", i))
+	}
 	for _, older := range []int{10, 100} {
 		b.Run(fmt.Sprint("older=", older), func(b *testing.B) {
-			f := newFixture(b, mailboxtest.OnDisk(b, 1))
-			t := task{Step: searchStep, Query: "newer_than:2d", Limit: admin.MaxMailRefs}
-			for id := range covey.AccountID(*benchAccounts) {
-				for i := range older {
-					f.add(id+1, "INBOX", "old", time.Now().AddDate(0, 0, i-older-3))
+			f, s, accounts := newService(b, mailboxtest.OnDisk, addresses...)
+			for i, a := range accounts {
+				mail := f.Service.Account(a.ID, a.Shard, 0)
+				for age := range older {
+					f.addTo(mail, "INBOX", "old", time.Now().AddDate(0, 0, -age-3))
 				}
-				if id%100 == 0 {
-					f.add(id+1, "INBOX", "recent", time.Now())
+				if i%100 == 0 {
+					f.addTo(mail, "INBOX", "recent", time.Now())
 				}
-				t.Accounts = append(t.Accounts, target{ID: id + 1})
 			}
 			start := cpuTime(b)
 			for b.Loop() {
-				if r := f.run(t); len(r.Results) != len(t.Accounts) {
-					b.Fatalf("searched %d accounts", len(r.Results))
+				found := f.searchAll(s, Caller{Operator: true}, admin.MailQuery{Query: "newer_than:2d", All: true})
+				if found.Accounts != len(accounts) || len(found.Matches) != (len(accounts)+99)/100 {
+					b.Fatalf("%d matches in %d accounts", len(found.Matches), found.Accounts)
 				}
 			}
-			b.ReportMetric(float64(cpuTime(b)-start)/float64(b.N*len(t.Accounts)), "cpu-ns/account")
+			b.ReportMetric(float64(cpuTime(b)-start)/float64(b.N*len(accounts)), "cpu-ns/account")
 		})
 	}
 }

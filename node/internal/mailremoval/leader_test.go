@@ -50,8 +50,12 @@ func (f *fixture) must(err error) {
 }
 
 func (f *fixture) add(id covey.AccountID, folder, subject string, date time.Time) storage.Placed {
+	return f.addTo(f.Service.Account(id, 1, 0), folder, subject, date)
+}
+
+func (f *fixture) addTo(a *mailbox.Account, folder, subject string, date time.Time) storage.Placed {
 	text := "From: Eve <eve@example.net>\r\nSubject: " + subject + "\r\n\r\nbody of " + subject + "\r\n"
-	at, err := f.Service.Account(id, 1, 0).Append(f.t.Context(), folder, mailbox.AppendMessage{Date: date}, strings.NewReader(text))
+	at, err := a.Append(f.t.Context(), folder, mailbox.AppendMessage{Date: date}, strings.NewReader(text))
 	f.must(err)
 	return at
 }

@@ -3,6 +3,7 @@ package mailremoval
 import (
 	"flag"
 	"fmt"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -15,7 +16,7 @@ var benchAccounts = flag.Int("accounts", 200, "number of accounts in BenchmarkRe
 
 // BenchmarkRecentSearch measures the CPU time of a search in accounts with older messages, of which one in
 // 100 also has a recent one. It runs on one node, without Raft and HTTP, whose cost does not depend on the
-// number of messages.
+// number of messages. The first search fills the skipCache, and is reported separately.
 func BenchmarkRecentSearch(b *testing.B) {
 	var addresses []string
 	for i := range *benchAccounts {
@@ -33,14 +34,21 @@ func BenchmarkRecentSearch(b *testing.B) {
 					f.addTo(mail, "INBOX", "recent", time.Now())
 				}
 			}
-			start := cpuTime(b)
-			for b.Loop() {
+			search := func() {
 				found := f.searchAll(s, Caller{Operator: true}, admin.MailQuery{Query: "newer_than:2d", All: true})
 				if found.Accounts != len(accounts) || len(found.Matches) != (len(accounts)+99)/100 {
 					b.Fatalf("%d matches in %d accounts", len(found.Matches), found.Accounts)
 				}
 			}
-			b.ReportMetric(float64(cpuTime(b)-start)/float64(b.N*len(accounts)), "cpu-ns/account")
+			runtime.GC()
+			start := cpuTime(b)
+			search()
+			first := cpuTime(b) - start
+			for b.Loop() {
+				search()
+			}
+			b.ReportMetric(float64(first)/float64(len(accounts)), "first-cpu-ns/account")
+			b.ReportMetric(float64(cpuTime(b)-start-first)/float64(b.N*len(accounts)), "repeat-cpu-ns/account")
 		})
 	}
 }

@@ -80,7 +80,7 @@ func (s *scan) folder(ctx context.Context, box *storage.Mailbox, fn func(*found)
 	})
 }
 
-func (s *scan) uidsToRead(box *storage.Mailbox) (uids []storage.UIDRange, err error) {
+func (s *scan) uidsToRead(box *storage.Mailbox) ([]storage.UIDRange, error) {
 	if s.only != nil {
 		return uidsIn(s.only, box.ID), nil
 	}
@@ -89,10 +89,11 @@ func (s *scan) uidsToRead(box *storage.Mailbox) (uids []storage.UIDRange, err er
 		first = covey.UID(min(s.after.Number, math.MaxUint32-1) + 1)
 	}
 	if since := s.match.Earliest(); !since.IsZero() {
-		first, err = storage.SkipOlder(s.reader, box, first, since)
-	}
-	if err != nil || first == 0 {
-		return nil, err
+		recent, err := s.skips.firstSince(s.reader, folderKey{s.era, box.ID, s.Shard, box.UIDValidity}, box, since)
+		if err != nil || recent == box.UIDNext {
+			return nil, err
+		}
+		first = max(first, recent)
 	}
 	return uidset.From(first), nil
 }

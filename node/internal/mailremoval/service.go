@@ -57,11 +57,14 @@ type Caller struct {
 }
 
 // A Service searches and removes mail across accounts. It is safe for concurrent use.
-type Service struct{ cfg Config }
+type Service struct {
+	cfg   Config
+	skips skipCache
+}
 
 // New returns a Service and registers its handler for requests from other nodes.
 func New(cfg Config) *Service {
-	s := &Service{cfg}
+	s := &Service{cfg: cfg}
 	taskMethod.Handle(cfg.Peers, s.serve)
 	return s
 }

@@ -54,7 +54,7 @@ func newService(t testing.TB, open func(testing.TB, int) *mailboxtest.Cluster, a
 		f.must(err)
 		accounts = append(accounts, a)
 	}
-	return f, &Service{cfg}, accounts
+	return f, &Service{cfg: cfg}, accounts
 }
 
 func (f *fixture) searchAll(s *Service, c Caller, q admin.MailQuery) (all admin.MailMatches) {

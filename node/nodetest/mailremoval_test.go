@@ -16,7 +16,7 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 )
 
-var phishQuery = admin.MailQuery{Query: "subject:phish newer_than:2d", All: true}
+var recentPhish = admin.MailQuery{Query: "subject:phish newer_than:2d", All: true}
 
 // A mailRemover runs searches, removals and undos to their ends through one node.
 type mailRemover struct {
@@ -59,7 +59,7 @@ func (m mailRemover) remove(found admin.MailMatches) admin.MailRemoval {
 	m.t.Helper()
 	removal, err := mailscan.Remove(func(r admin.MailRemoveRequest) (admin.MailRemoval, error) {
 		return Run(m.t.Context(), m.n, ops.MailRemove, r)
-	}, admin.MailRemoveRequest{MailQuery: phishQuery}, found.Matches)
+	}, admin.MailRemoveRequest{MailQuery: recentPhish}, found.Matches)
 	m.must(err)
 	return removal
 }
@@ -97,7 +97,7 @@ func TestMailSearchPagesThroughEveryAccount(t *testing.T) {
 		{admin.MailQuery{Account: users[1]}, 1, 6},
 		{admin.MailQuery{Account: users[3]}, 1, 1},
 	} {
-		c.scope.Query = phishQuery.Query
+		c.scope.Query = recentPhish.Query
 		found := m.search(c.scope)
 		refs := make(map[string]bool)
 		for _, match := range found.Matches {
@@ -108,7 +108,7 @@ func TestMailSearchPagesThroughEveryAccount(t *testing.T) {
 		}
 	}
 
-	found := m.search(phishQuery)
+	found := m.search(recentPhish)
 	ref := found.Matches[0].Ref // of ann
 	for name, c := range map[string]struct {
 		r    admin.MailRemoveRequest
@@ -119,9 +119,9 @@ func TestMailSearchPagesThroughEveryAccount(t *testing.T) {
 		"unknown domain": {admin.MailRemoveRequest{MailQuery: admin.MailQuery{Query: "phish", Domain: "example.net"}, Refs: []string{ref}}, covey.NotFound},
 		"no scope":       {admin.MailRemoveRequest{MailQuery: admin.MailQuery{Query: "phish"}, Refs: []string{ref}}, covey.Invalid},
 		"empty query":    {admin.MailRemoveRequest{MailQuery: admin.MailQuery{All: true}, Refs: []string{ref}}, covey.Invalid},
-		"no refs":        {admin.MailRemoveRequest{MailQuery: phishQuery}, covey.Invalid},
-		"bad ref":        {admin.MailRemoveRequest{MailQuery: phishQuery, Refs: []string{ref, ref + "x"}}, covey.Invalid},
-		"bad ID":         {admin.MailRemoveRequest{MailQuery: phishQuery, Refs: []string{ref}, ID: "12"}, covey.Invalid},
+		"no refs":        {admin.MailRemoveRequest{MailQuery: recentPhish}, covey.Invalid},
+		"bad ref":        {admin.MailRemoveRequest{MailQuery: recentPhish, Refs: []string{ref, ref + "x"}}, covey.Invalid},
+		"bad ID":         {admin.MailRemoveRequest{MailQuery: recentPhish, Refs: []string{ref}, ID: "12"}, covey.Invalid},
 	} {
 		if _, err := Run(t.Context(), m.n, ops.MailRemove, c.r); !errors.Is(err, c.want) {
 			t.Errorf("%s: error %v, want %v", name, err, c.want)
@@ -129,10 +129,10 @@ func TestMailSearchPagesThroughEveryAccount(t *testing.T) {
 	}
 
 	removal := m.remove(found)
-	if removal.Removed != 14 || removal.Problems != nil || removal.Notes != nil || m.search(phishQuery).Accounts != 9 {
+	if removal.Removed != 14 || removal.Problems != nil || removal.Notes != nil || m.search(recentPhish).Accounts != 9 {
 		t.Errorf("removal: %+v", removal)
 	}
-	if left := m.search(phishQuery).Matches; len(left) > 0 {
+	if left := m.search(recentPhish).Matches; len(left) > 0 {
 		t.Errorf("left: %+v", left)
 	}
 	m.undo(strings.ToUpper(removal.ID), 14)
@@ -144,7 +144,7 @@ func TestMailSearchPagesThroughEveryAccount(t *testing.T) {
 		slices.Sort(list)
 		return list
 	}
-	if d := cmp.Diff(describe(found), describe(m.search(phishQuery))); d != "" {
+	if d := cmp.Diff(describe(found), describe(m.search(recentPhish))); d != "" {
 		t.Errorf("matches (-before +after):\n%s", d)
 	}
 }
@@ -157,7 +157,7 @@ func TestMailRemovalWithLateMessageMoveAndElection(t *testing.T) {
 	m := mailRemover{t, others[0]}
 	move := func(user string) { moveUser(m.n, user, m.n.Shard(user)%4+1) }
 	m.send(users, "phish", "good")
-	found := m.search(phishQuery)
+	found := m.search(recentPhish)
 	m.send(users[:1], "phish-late")
 	move(users[1])
 
@@ -184,13 +184,13 @@ func TestMailRemovalWithShardDown(t *testing.T) {
 	down, others := leaderOf(t, c, users[0])
 	m := mailRemover{t, others[0]}
 	m.send(users, "phish", "good")
-	all := m.search(phishQuery)
+	all := m.search(recentPhish)
 
 	down.Kill()
 	var found admin.MailMatches
 	c.WaitFor("the directory has a leader", func() bool {
 		var err error
-		found, err = Run(t.Context(), m.n, ops.MailSearch, admin.MailSearchRequest{MailQuery: phishQuery})
+		found, err = Run(t.Context(), m.n, ops.MailSearch, admin.MailSearchRequest{MailQuery: recentPhish})
 		return err == nil
 	})
 	if len(found.Problems) == 0 || len(found.Matches) == 0 || len(found.Matches) == len(users) || found.Accounts != len(found.Matches) {
@@ -203,7 +203,7 @@ func TestMailRemovalWithShardDown(t *testing.T) {
 
 	down.Start()
 	c.Settle()
-	if second := m.remove(m.search(phishQuery)); first.Removed+second.Removed != len(users) || second.Problems != nil {
+	if second := m.remove(m.search(recentPhish)); first.Removed+second.Removed != len(users) || second.Problems != nil {
 		t.Errorf("second removal: %+v", second)
 	}
 	for _, user := range users {

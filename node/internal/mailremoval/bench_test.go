@@ -8,15 +8,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/storage"
 )
 
 var benchAccounts = flag.Int("accounts", 200, "number of accounts in BenchmarkRecentSearch")
 
 // BenchmarkRecentSearch measures the CPU time of a search in accounts with older messages, of which one in
 // 100 also has a recent one. It runs on one node, without Raft and HTTP, whose cost does not depend on the
-// number of messages. The first search fills the skipCache, and is reported separately.
+// number of messages.
 func BenchmarkRecentSearch(b *testing.B) {
 	var addresses []string
 	for i := range *benchAccounts {
@@ -25,6 +27,9 @@ func BenchmarkRecentSearch(b *testing.B) {
 	for _, older := range []int{10, 100} {
 		b.Run(fmt.Sprint("older=", older), func(b *testing.B) {
 			f, s, accounts := newService(b, mailboxtest.OnDisk, addresses...)
+			for shard := range s.cfg.Directory.Shards() {
+				f.convert(shard + 1)
+			}
 			for i, a := range accounts {
 				mail := f.Service.Account(a.ID, a.Shard, 0)
 				for age := range older {
@@ -42,14 +47,21 @@ func BenchmarkRecentSearch(b *testing.B) {
 			}
 			runtime.GC()
 			start := cpuTime(b)
-			search()
-			first := cpuTime(b) - start
 			for b.Loop() {
 				search()
 			}
-			b.ReportMetric(float64(first)/float64(len(accounts)), "first-cpu-ns/account")
-			b.ReportMetric(float64(cpuTime(b)-start-first)/float64(b.N*len(accounts)), "repeat-cpu-ns/account")
+			b.ReportMetric(float64(cpuTime(b)-start)/float64(b.N*len(accounts)), "cpu-ns/account")
 		})
+	}
+}
+
+// convert gives a shard the layout that it has once an upgrade is finalized.
+func (f *fixture) convert(shard covey.ShardID) {
+	r, err := f.Local(shard)
+	f.must(err)
+	for done := false; !done; {
+		done, err = storage.Convert(r.(storage.State))
+		f.must(err)
 	}
 }
 

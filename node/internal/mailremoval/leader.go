@@ -30,8 +30,6 @@ const (
 type worker struct {
 	task
 	cfg      *Config
-	skips    *skipCache
-	era      uint64
 	reader   storage.Reader
 	query    mailquery.Query
 	slot     *search.Slot // held during a scan
@@ -45,8 +43,6 @@ func (s *Service) serve(ctx context.Context, t task) (reply, error) {
 	defer cancel()
 	w := &worker{task: t, cfg: &s.cfg, slot: s.cfg.Searches.Slot(ctx, t.Shard), memory: s.cfg.Memory.Empty()}
 	defer w.memory.Release()
-	w.skips = &s.skips
-	w.era = s.cfg.Directory.EraID()
 	var err error
 	if w.reader, err = s.cfg.Shards.Read(ctx, t.Shard); err != nil {
 		return reply{}, err

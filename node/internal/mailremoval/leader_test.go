@@ -30,7 +30,6 @@ type fixture struct {
 	cfg      Config
 	reader   storage.Reader
 	pageTime time.Duration
-	skips    skipCache
 }
 
 func newFixture(t testing.TB, c *mailboxtest.Cluster) *fixture {
@@ -80,7 +79,6 @@ func (f *fixture) try(t task) (reply, error) {
 	t.Shard = 1
 	w := &worker{task: t, cfg: &f.cfg, reader: f.reader, slot: f.cfg.Searches.Slot(ctx, 1), memory: f.cfg.Memory.Empty(), deadline: time.Now().Add(f.pageTime)}
 	defer w.memory.Release()
-	w.skips = &f.skips
 	var err error
 	w.query, err = mailquery.ParseStrict(t.Query, time.Now())
 	f.must(err)
@@ -180,7 +178,6 @@ func TestSearchMatchesModel(t *testing.T) {
 				m.folder = "Archive"
 			}
 			model = append(model, m)
-			f.search(fmt.Sprintf("newer_than:%dd", random.IntN(3)), 100) // fills the cache, which must not hide later changes
 		}
 		for query, matches := range queries {
 			var want []string

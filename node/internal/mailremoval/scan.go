@@ -89,11 +89,11 @@ func (s *scan) uidsToRead(box *storage.Mailbox) ([]storage.UIDRange, error) {
 		first = covey.UID(min(s.after.Number, math.MaxUint32-1) + 1)
 	}
 	if since := s.match.Earliest(); !since.IsZero() {
-		recent, err := s.skips.firstSince(s.reader, folderKey{s.era, box.ID, s.Shard, box.UIDValidity}, box, since)
-		if err != nil || recent == box.UIDNext {
+		recent, err := storage.SkipOlder(s.reader, box, first, since)
+		if err != nil || recent == 0 {
 			return nil, err
 		}
-		first = max(first, recent)
+		first = recent
 	}
 	return uidset.From(first), nil
 }

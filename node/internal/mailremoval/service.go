@@ -57,10 +57,7 @@ type Caller struct {
 }
 
 // A Service searches and removes mail across accounts. It is safe for concurrent use.
-type Service struct {
-	cfg   Config
-	skips skipCache
-}
+type Service struct{ cfg Config }
 
 // New returns a Service and registers its handler for requests from other nodes.
 func New(cfg Config) *Service {

@@ -60,6 +60,7 @@ func explainVerdict(verdict string) (rule, detail string) {
 }
 
 var ruleLabels = map[inbound.Reason]string{
+	inbound.ReasonRule:           "Filed by a mail rule",
 	inbound.ReasonDeliveryReport: "Report about the user's own mail",
 	inbound.ReasonDMARC:          "Failed DMARC",
 	inbound.ReasonAmbiguousFrom:  "Ambiguous sender",

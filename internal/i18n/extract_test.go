@@ -135,7 +135,7 @@ func (x *extraction) readGo(source string) {
 			errorFuncs = slices.Concat(errorFuncs, wrappers, []string{"Bound", "Boundf"})
 		}
 	}
-	if errorFuncs == nil && !strings.Contains(source, "i18n") && !strings.Contains(source, "lang.") {
+	if errorFuncs == nil && !strings.Contains(source, "i18n") && !strings.Contains(strings.ToLower(source), "lang.") {
 		return
 	}
 	file, err := parser.ParseFile(token.NewFileSet(), x.file, source, parser.SkipObjectResolution)

@@ -88,6 +88,7 @@ func (h *history) add(d *directory.Service, e directory.AuditEntry) {
 		h.byHand[admin.RouteKey{Kind: kind, Match: match}.Name()] = true
 	case e.Operation == admin.RuleAdd || e.Operation == admin.RuleRemove:
 		h.byHand[ruleKey(e.Target)] = true
+	case strings.HasPrefix(e.Operation, "mail."): // a search, a removal, an undo or its result changes no account
 	case strings.Contains(e.Target, "@"):
 		h.byHand[nameOf(canonical(d.DomainName, e.Target))] = true
 	case slices.Contains([]string{admin.DomainRemove, admin.DomainRequire, admin.DomainLanguage, admin.DomainColleagues, admin.DomainSet}, e.Operation):

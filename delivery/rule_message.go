@@ -65,10 +65,13 @@ func (h *headerCapture) Write(p []byte) (int, error) {
 // apply applies the rules to a message that has been read. It records in p and in a copy of e.Recipients what
 // goes to Junk. It must be called before addFields.
 func (c *RuleCheck) apply(e *Envelope, p *plan, m mailrule.Message) error {
-	if c.relayed && c.junkRecipients(e, p) {
-		return nil
+	if c.relayed {
+		if all, err := c.junkRecipients(e, p); all || err != nil {
+			return err
+		}
 	}
 	m.Incoming = slices.ContainsFunc(e.Recipients, func(r Recipient) bool { return r.externalDomain == "" })
+	m.External = slices.ContainsFunc(e.Recipients, func(r Recipient) bool { return r.externalDomain != "" })
 	rule := c.check.Message(m)
 	switch {
 	case rule == nil || rule.Action == mailrule.Allow:
@@ -114,13 +117,16 @@ func ruleMessage(summary *message.Summary, h *headerCapture, d inbound.Decision)
 
 // junkRecipients applies the rules on recipients to relayed mail, whose real client may be known only from its
 // header. It reports whether they reject all recipients.
-func (c *RuleCheck) junkRecipients(e *Envelope, p *plan) (all bool) {
+func (c *RuleCheck) junkRecipients(e *Envelope, p *plan) (all bool, _ error) {
 	e.Recipients = slices.Clone(e.Recipients)
 	rejected := 0
 	for i := range e.Recipients {
 		r := &e.Recipients[i]
-		rule := c.check.Recipient(RuleRecipient(c.dir, c.origin, r.Address))
-		if rejection(rule) != nil {
+		to, err := RuleRecipient(c.dir, c.origin, r.Address)
+		if err != nil {
+			return false, err
+		}
+		if rule := c.check.Recipient(to); rejection(rule) != nil {
 			r.junk = &ruleJunk{rule: rule.Name, fields: p.junkFields(e, rule.Name)}
 			rejected++
 		}
@@ -129,7 +135,7 @@ func (c *RuleCheck) junkRecipients(e *Envelope, p *plan) (all bool) {
 		p.fields = e.Recipients[0].junk.fields
 	}
 	p.junked = junkedAccounts(e.Recipients)
-	return rejected == len(e.Recipients)
+	return rejected == len(e.Recipients), nil
 }
 
 // junkedAccounts returns the value for plan.junked.

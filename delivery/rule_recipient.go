@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/covey-mail/covey"
@@ -12,7 +13,7 @@ import (
 // RuleRecipient describes an envelope recipient to the mail rules. It adds the addresses that mean the same:
 // the one in the domain behind a domain alias, and the target of an alias that has a single local one, such
 // as the former address of a renamed account. Lists and catch-alls are not expanded.
-func RuleRecipient(dir *directory.Service, from mailrule.Origin, to covey.Address) mailrule.Recipient {
+func RuleRecipient(dir *directory.Service, from mailrule.Origin, to covey.Address) (mailrule.Recipient, error) {
 	if to.Domain == "" { // <postmaster>
 		to.Domain = directory.NodePostmaster{Directory: dir}.FallbackDomain()
 	}
@@ -21,7 +22,7 @@ func RuleRecipient(dir *directory.Service, from mailrule.Origin, to covey.Addres
 		r.Local = delivers(dir, to.Domain)
 	}
 	if !r.Local {
-		return r
+		return r, nil
 	}
 	domain := dir.DomainName(to.Domain)
 	canonical := covey.Address{Local: to.Local, Domain: cmp.Or(dir.AliasOf(domain), domain)}
@@ -29,11 +30,14 @@ func RuleRecipient(dir *directory.Service, from mailrule.Origin, to covey.Addres
 	base, _ := canonical.Base()
 	for _, name := range slices.Compact([]covey.Address{{Local: base.Local, Domain: domain}, base}) {
 		alias, err := dir.Alias(name)
+		if err != nil && !errors.Is(err, covey.NotFound) { // the missing address might be that of an exception
+			return r, err
+		}
 		if err == nil && len(alias.Targets) == 1 && !alias.Everyone() && dir.Local(alias.Targets[0].Domain) {
 			r.Addresses = append(r.Addresses, alias.Targets[0])
 			break
 		}
 	}
 	r.Addresses = slices.Compact(r.Addresses)
-	return r
+	return r, nil
 }

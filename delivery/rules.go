@@ -59,10 +59,13 @@ func (c *RuleCheck) Recipient(to covey.Address, local *Recipient) error {
 	if c == nil || c.relayed {
 		return nil
 	}
-	r := RuleRecipient(c.dir, c.origin, to)
+	r, err := RuleRecipient(c.dir, c.origin, to)
 	if local != nil && !r.Local { // postmaster@hostname
-		r = RuleRecipient(c.dir, c.origin, local.Address)
+		r, err = RuleRecipient(c.dir, c.origin, local.Address)
 		r.Addresses = append(r.Addresses, to)
+	}
+	if err != nil {
+		return err
 	}
 	return rejection(c.check.Recipient(r))
 }

@@ -12,7 +12,7 @@ import (
 
 // clusterDecision returns the decision about a message under the rules that apply to all accounts.
 func (s *Service) clusterDecision(from string, summary *message.Summary, r inbound.Report) inbound.Decision {
-	if !r.Checked || s.cfg.Forward.ClusterLists == nil {
+	if !r.Checked || s.cfg.Forward == nil || s.cfg.Forward.ClusterLists == nil {
 		return r.Decision
 	}
 	sender, _ := covey.ParseSender(from) // an invalid sender is on no list

@@ -102,15 +102,10 @@ func (d *dumper) readRules(page *Dump) (more bool, _ error) {
 	return len(d.rules) > 0, nil
 }
 
-// ruleLists returns the lists of values in the order in which they are encoded.
-func ruleLists(c *mailrule.Conditions) []*[]string {
-	return []*[]string{&c.Clients, &c.HELO, &c.Accounts, &c.Senders, &c.Recipients, &c.Headers, &c.Attachments, &c.Spam}
-}
-
 func equalRules(a, b mailrule.Rule) bool {
 	sameHead := a.Name == b.Name && a.Direction == b.Direction && a.Changed.Equal(b.Changed)
 	sameAction := a.Action == b.Action && a.Text == b.Text && a.LogOnly == b.LogOnly
-	sameLists := slices.EqualFunc(ruleLists(&a.Conditions), ruleLists(&b.Conditions), func(x, y *[]string) bool { return slices.Equal(*x, *y) })
+	sameLists := slices.EqualFunc(a.Lists(), b.Lists(), func(x, y *[]string) bool { return slices.Equal(*x, *y) })
 	return sameHead && sameAction && sameLists && a.TLS == b.TLS && a.Larger == b.Larger
 }
 
@@ -121,7 +116,7 @@ func appendRule(b []byte, r mailrule.Rule) []byte {
 	b = wire.AppendBytes(wire.AppendBytes(b, string(r.Action)), r.Text)
 	b = wire.AppendInt(wire.AppendBool(b, r.LogOnly), r.Changed.UnixMicro())
 	b = wire.AppendInt(wire.AppendBytes(b, r.TLS), r.Larger)
-	for _, list := range ruleLists(&r.Conditions) {
+	for _, list := range r.Lists() {
 		b = wire.AppendList(b, *list, wire.AppendBytes[string])
 	}
 	return b
@@ -135,7 +130,7 @@ func readRule(r *wire.Reader) mailrule.Rule {
 		Conditions: mailrule.Conditions{TLS: readText(r, maxRuleKeyword), Larger: r.Int()},
 	}
 	left := mailrule.MaxRuleValues
-	for _, list := range ruleLists(&rule.Conditions) {
+	for _, list := range rule.Lists() {
 		values := readList(r, 1, left, func(r *wire.Reader) string { return readText(r, mailrule.MaxValue) })
 		if len(values) > 0 {
 			*list = values

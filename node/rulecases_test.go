@@ -155,3 +155,12 @@ func TestNoRulesCostNoAllocation(t *testing.T) { // not parallel, because it cou
 		t.Errorf("%v allocations", allocations)
 	}
 }
+
+func TestOutgoingRulesApplyDespiteALocalRecipient(t *testing.T) {
+	t.Parallel()
+	r := newRuleRig(t)
+	r.setRules(
+		mailrule.Rule{Name: "prize", Conditions: mailrule.Conditions{Headers: []string{"Subject: prize *"}}, Action: mailrule.Junk},
+		mailrule.Rule{Name: "programs", Direction: mailrule.Outgoing, Conditions: mailrule.Conditions{Attachments: []string{"*.exe"}}, Action: mailrule.Reject})
+	r.wantText(r.smtp(ruleMail{service: "submission", from: aliceAddr, to: []string{bobAddr, signupOutsider}, subject: "mixed"}), ruleText)
+}

@@ -220,6 +220,9 @@ func (c *ruleTestCmd) Run(ctx context.Context, io stdio) error {
 		}
 		fmt.Fprintf(io.out, "rule %s matches %s: %s\n", m.Rule, target, actionText(m.Action, m.Text, m.LogOnly))
 	}
+	if len(c.To) == 0 {
+		fmt.Fprintln(io.out, "rules that name recipients were not tested; specify --to")
+	}
 	_, err = fmt.Fprintln(io.out, "outcome:", result.Outcome)
 	return err
 }

@@ -145,11 +145,12 @@ func TestRuleTestCommand(t *testing.T) {
 	r.check(os.WriteFile(file, []byte(programMessage), 0o600))
 	const plain = "Subject: hello\n\nhello\n"
 	for args, want := range map[string]string{
-		file:             `rule no-programs matches the message: reject "No programs" outcome: reject`,
-		"-":              "no rule matches outcome: accept",
-		"- --json":       `"outcome": "accept"`,
-		"- --spam dnsbl": "(log only) outcome: accept",
+		file + " --to bob@example.org": `rule no-programs matches the message: reject "No programs" outcome: reject`,
 
+		"-":        "no rule matches rules that name recipients were not tested; specify --to outcome: accept",
+		"- --json": `"outcome": "accept"`,
+
+		"- --spam dnsbl --to bob@example.org":                             "(log only) outcome: accept",
 		"--account bob@example.org --to x@rival.example":                  "rule no-rival matches recipient x@rival.example",
 		"--client 192.0.2.1 --helo pc --tls yes --from a@example.net":     "rule envelope matches",
 		"--client 192.0.2.1 --helo pc --tls yes --sender a@example.net":   "rule envelope matches",

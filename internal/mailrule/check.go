@@ -8,6 +8,7 @@ import (
 	"golang.org/x/net/idna"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/charset"
 )
 
 // An Origin describes where a message comes from. A condition on something that it lacks does not match.
@@ -68,13 +69,27 @@ func (x *index) matchAddress(a covey.Address, matched []bool) {
 		return
 	}
 	base, _ := a.Base()
-	asciiDomain, _ := idna.ToASCII(strings.ToLower(a.Domain))
+	asciiDomain := dnsName(a.Domain)
 	unicodeDomain, _ := idna.ToUnicode(asciiDomain) // an invalid label stays as it is
 	for _, local := range slices.Compact([]string{a.Local, base.Local}) {
 		for _, domain := range slices.Compact([]string{asciiDomain, unicodeDomain}) {
 			x.match(covey.Address{Local: local, Domain: domain}.String(), matched)
 		}
 	}
+}
+
+// dnsName maps each label as outbound delivery does, for which rival。example is rival.example.
+func dnsName(domain string) string {
+	if charset.IsASCII(domain) {
+		return strings.ToLower(domain)
+	}
+	labels := strings.Split(strings.ToLower(domain), ".")
+	for i, label := range labels {
+		if ascii, err := idna.Lookup.ToASCII(label); err == nil {
+			labels[i] = ascii
+		}
+	}
+	return strings.Join(labels, ".")
 }
 
 // A Recipient is one envelope recipient.

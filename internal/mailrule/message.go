@@ -23,6 +23,7 @@ type Message struct {
 
 	Spam     string // the reason for which the checks call the message spam, or ""
 	Incoming bool   // some recipient is local
+	External bool   // some recipient is not
 }
 
 // NeedsHeader reports whether some rule has a condition on header fields.
@@ -40,14 +41,27 @@ func (c *Check) Message(m Message) *Rule {
 		c.program.matchHeader(m.Header[:size], m.Summary.Root.HeaderCharset(), f.matched)
 	}
 	if x := c.program.indexes[inputAttachment]; x != nil {
-		f.lostAttachments = m.Summary.Flags&message.Truncated != 0
+		f.lostAttachments = m.Summary.Unlisted.Lost
 		x.matchFileNames(m.Summary.Root, f.matched)
+		for _, name := range m.Summary.Unlisted.Names {
+			x.match(savedName(name), f.matched)
+		}
 	}
 	if m.Spam != "" {
 		c.program.indexes[inputSpam].match(m.Spam, f.matched)
 	}
 	// An exception for a sender also covers the later rules on attachments and headers.
-	return c.decide(&f, func(r *Rule) bool { return r.AtMessage() || r.Action == Allow && len(r.Recipients) == 0 })
+	inStage := func(r *Rule) bool { return r.AtMessage() || r.Action == Allow && len(r.Recipients) == 0 }
+	rule := c.decide(&f, inStage)
+	if rule == nil || rule.Action == Reject || rule.Direction != Incoming || !m.External {
+		return rule
+	}
+	// That rule does not cover the external recipients, or a Cc to a colleague would lift the outgoing rules.
+	f.incoming = false
+	if outgoing := c.decide(&f, inStage); outgoing != nil && outgoing.Action == Reject {
+		return outgoing
+	}
+	return rule
 }
 
 func (p *program) matchHeader(header []byte, charset string, matched []bool) {
@@ -101,9 +115,7 @@ func (x *index) matchAddressField(value string, matched []bool) {
 
 // matchFileNames tries the names of a part and of all below it, including those in attached messages.
 func (x *index) matchFileNames(p *message.Part, matched []bool) {
-	// Clients disagree about which name counts if Content-Disposition and Content-Type both have one.
-	typeOnly := message.Part{Params: p.Params}
-	for _, name := range slices.Compact([]string{p.FileName(), typeOnly.FileName()}) {
+	for _, name := range slices.Compact(p.FileNames()) {
 		if name != "" {
 			x.match(savedName(name), matched)
 		}

@@ -83,8 +83,16 @@ func (r *Rule) AtMessage() bool {
 	return r.Action == Junk || len(r.Headers)+len(r.Attachments)+len(r.Spam) > 0 || r.Larger > 0
 }
 
-func (c *Conditions) values() []string {
-	return slices.Concat(c.Clients, c.HELO, c.Accounts, c.Senders, c.Recipients, c.Headers, c.Attachments, c.Spam)
+// Lists returns the lists of values. The directory encodes them in this order.
+func (c *Conditions) Lists() []*[]string {
+	return []*[]string{&c.Clients, &c.HELO, &c.Accounts, &c.Senders, &c.Recipients, &c.Headers, &c.Attachments, &c.Spam}
+}
+
+func (c *Conditions) values() (all []string) {
+	for _, list := range c.Lists() {
+		all = append(all, *list...)
+	}
+	return all
 }
 
 // Validate returns a covey.Invalid error that says what is wrong with the rule, or nil.

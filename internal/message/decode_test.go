@@ -37,7 +37,7 @@ func TestGoldenSample(t *testing.T) {
 	if err != nil {
 		t.Fatalf("Decode: %v", err)
 	}
-	got.Heading = s.Heading // is not in it
+	got.Heading, got.Unlisted = s.Heading, s.Unlisted // they are not in it
 	diffSummaries(t, s, got)
 }
 

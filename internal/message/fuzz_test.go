@@ -68,6 +68,7 @@ func checkCode(t testing.TB, s *Summary) {
 	if got.Heading, err = DecodeHeading(s.Heading.Encode()); err != nil {
 		t.Fatalf("DecodeHeading: %v", err)
 	}
+	got.Unlisted = s.Unlisted // it is not encoded
 	diffSummaries(t, s, got)
 }
 

@@ -58,7 +58,7 @@ func (p *parser) headerLine(text []byte, eol int64, start bool) {
 		return
 	}
 	if !p.partsOnly && p.off-n.part.HeaderOffset >= int64(p.limit(MaxHeader)) {
-		p.summary.Flags |= Truncated
+		p.truncate(true)
 		return
 	}
 	switch {
@@ -90,13 +90,19 @@ func (p *parser) fieldText(text []byte) {
 	if available := p.limit(maxField) - len(f.value); len(text) > available {
 		text = text[:available]
 		if !f.id.inHeading() {
-			p.summary.Flags |= Truncated
+			p.truncate(f.id == typeField || f.id == dispositionField)
 		}
 		if f.id == fromField {
 			p.summary.Flags |= AmbiguousFrom
 		}
 	}
 	f.value = append(f.value, text...)
+}
+
+// truncate records that a limit has cut something off, and whether that may include a part or a file name.
+func (p *parser) truncate(names bool) {
+	p.summary.Flags |= Truncated
+	p.summary.Unlisted.Lost = p.summary.Unlisted.Lost || names
 }
 
 // splitField splits a header line at the colon. White space before the colon is obsolete (RFC 5322
@@ -197,6 +203,8 @@ func (p *parser) endField() {
 		if id >= typeField {
 			if !repeated {
 				p.contentField(n, id, f.value)
+			} else if id == typeField || id == dispositionField {
+				p.noteUnlisted(f.value)
 			}
 		} else if n.env != nil && !p.partsOnly {
 			p.messageField(n, id, f.value, repeated)

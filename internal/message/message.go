@@ -57,6 +57,8 @@
 //	          message/rfc822 and message/global: envelope and part
 package message
 
+import "slices"
+
 // Limits on what Parse examines and a Summary holds.
 const (
 	MaxHeader      = 1 << 20   // bytes of a header that are examined
@@ -73,6 +75,7 @@ const (
 	maxField    = 64 << 10 // bytes in one field value
 	maxString   = 4 << 10  // bytes in one stored string
 	maxID       = 998      // bytes in one message ID
+	maxUnlisted = 16 << 10 // bytes of memory in UnlistedNames
 	maxBoundary = 2048     // bytes in a boundary; a longer one never matches
 )
 
@@ -106,8 +109,15 @@ type Summary struct {
 	DeliveredTo []string // values, at most MaxDeliveredTo
 	Preview     string   // start of the first text part, as one line of at most MaxPreview bytes
 	Header      Envelope
-	Heading     Heading // set only by Parse; it is encoded separately, and Decode leaves it zero
-	Root        *Part   // the message itself; never nil
+	Heading     Heading       // set only by Parse; it is encoded separately, and Decode leaves it zero
+	Root        *Part         // the message itself; never nil
+	Unlisted    UnlistedNames // set only by Parse, because it is not encoded
+}
+
+// UnlistedNames describes the file names that a client might show, but that no Part has.
+type UnlistedNames struct {
+	Names []string // from repeated or malformed fields; at most maxUnlisted bytes
+	Lost  bool     // a limit may have hidden a part or a name
 }
 
 // HeaderSize returns the size of the header, including the empty line that ends it.
@@ -206,6 +216,21 @@ func (p *Part) FileName() string {
 		name = param(p.Params, "name")
 	}
 	return decodeText(name)
+}
+
+// FileNames returns every name that a client might show for the part. Clients disagree about which one
+// counts if there are several.
+func (p *Part) FileNames() (names []string) {
+	params := p.Params
+	if p.Rare != nil {
+		params = slices.Concat(p.Rare.DispositionParams, params)
+	}
+	for i := range params {
+		if isFileName(params[i].Name) {
+			names = append(names, decodeText(params[i].text()))
+		}
+	}
+	return names
 }
 
 // NameText returns the decoded display name, on one line.

@@ -15,14 +15,18 @@ func (p *parser) contentType(n *node, value []byte) {
 	l.skip()
 	if !validMedia(media) {
 		n.part.Media = "text/plain"
+		p.noteUnlisted(value)
 		return
 	}
 	if n.part.Media = p.known(media, mediaTypes[:]); n.part.Media == "" {
 		n.part.Media = octetStream
+		p.truncate(isMultipart(string(media)))
 	}
 	params := p.params(l)
 	if b := strings.TrimRight(param(params, "boundary"), " \t"); len(b) <= maxBoundary {
 		n.boundaryParam = b
+	} else {
+		p.summary.Unlisted.Lost = true
 	}
 	n.part.Params = p.chargeParams(params)
 }
@@ -75,6 +79,7 @@ func (p *parser) disposition(r *Rare, value []byte) {
 	t := l.until("; \t(")
 	l.skip()
 	if !isToken(t) || len(t) > 80 {
+		p.noteUnlisted(value)
 		return
 	}
 	for i, c := range t {
@@ -82,6 +87,8 @@ func (p *parser) disposition(r *Rare, value []byte) {
 	}
 	if r.Disposition = p.charge(intern(t)); r.Disposition != "" {
 		r.DispositionParams = p.chargeParams(p.params(l))
+	} else {
+		p.truncate(l.i < len(l.s))
 	}
 }
 

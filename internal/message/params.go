@@ -17,6 +17,15 @@ func param(ps []Param, name string) string {
 	return ""
 }
 
+// isFileName reports whether a parameter holds a file name, in any form of RFC 2231.
+func isFileName(name string) bool {
+	base, _, _ := strings.Cut(name, "*")
+	return base == "name" || base == "filename"
+}
+
+// leadsToName reports whether a file name can be lost with a parameter.
+func leadsToName(name string) bool { return isFileName(name) || strings.HasPrefix(name, "boundary") }
+
 // text returns the value, decoding it if it is extended (RFC 2231 section 4). An extended value is
 // percent-encoded text, optionally preceded by charset'language'.
 func (p *Param) text() string {
@@ -39,11 +48,31 @@ func (p *Param) text() string {
 	return toUTF8(charset, raw)
 }
 
+// noteUnlisted records the file names in a field that is otherwise ignored. It uses a parser of its own, so
+// that the stored Summary does not depend on that field.
+func (p *parser) noteUnlisted(value []byte) {
+	const stringOverhead = 16
+	unlisted := &p.summary.Unlisted
+	if unlisted.Lost {
+		return
+	}
+	scratch := parser{summary: new(Summary), textBudget: MaxText}
+	part := Part{Params: scratch.params(&lexer{s: append([]byte(";"), value...)})} // the type may be missing
+	unlisted.Lost = scratch.summary.Unlisted.Lost
+	for _, name := range part.FileNames() {
+		if p.unlistedSize += len(name) + stringOverhead; p.unlistedSize > maxUnlisted {
+			unlisted.Lost = true
+			return
+		}
+		unlisted.Names = append(unlisted.Names, name)
+	}
+}
+
 // chargeParams returns the parameters that fit into the text budget.
 func (p *parser) chargeParams(ps []Param) []Param {
 	for i, pr := range ps {
 		if p.textBudget < len(pr.Name)+len(pr.Value)+6 {
-			p.summary.Flags |= Truncated
+			p.truncate(slices.ContainsFunc(ps[i:], func(q Param) bool { return isFileName(q.Name) }))
 			ps = ps[:i:i]
 			break
 		}
@@ -86,7 +115,7 @@ func (p *parser) params(l *lexer) []Param {
 		}
 		boundary := string(name) == "boundary"
 		if len(ps) == MaxParams || p.textBudget < len(name)+len(value) && !boundary {
-			p.summary.Flags |= Truncated
+			p.truncate(len(ps) == MaxParams || leadsToName(string(name)))
 			if len(ps) == MaxParams {
 				break
 			}
@@ -94,7 +123,7 @@ func (p *parser) params(l *lexer) []Param {
 		}
 		if limit := p.limit(maxString); len(value) > limit {
 			value = value[:limit]
-			p.summary.Flags |= Truncated
+			p.truncate(leadsToName(string(name)))
 		}
 		if !slices.ContainsFunc(ps, func(q Param) bool { return q.Name == string(name) }) {
 			ps = append(ps, Param{Name: intern(name), Value: intern(cleanField(value))})
@@ -106,7 +135,7 @@ func (p *parser) params(l *lexer) []Param {
 		for i, pr := range ps {
 			if limit := p.limit(maxString); len(pr.Value) > limit {
 				ps[i].Value = strings.ToValidUTF8(pr.Value[:limit], "")
-				p.summary.Flags |= Truncated
+				p.truncate(leadsToName(pr.Name))
 			}
 		}
 	}

@@ -100,7 +100,7 @@ func (p *parser) recodeFields() {
 	if len(p.raw) == 0 {
 		return
 	}
-	flags := p.summary.Flags
+	flags, lostNames := p.summary.Flags, p.summary.Unlisted.Lost
 	charsets := map[*Part]string{p.summary.Root: cmp.Or(p.headerCharset, p.summary.Root.HeaderCharset())}
 	for _, f := range slices.Backward(p.raw) { // so that start and end stay valid
 		if _, ok := charsets[f.root]; !ok {
@@ -112,7 +112,7 @@ func (p *parser) recodeFields() {
 			flags |= Recoded
 		}
 	}
-	p.summary.Flags = flags
+	p.summary.Flags, p.summary.Unlisted.Lost = flags, lostNames
 }
 
 // replaceField stores the converted text of a field, and reports whether it did.

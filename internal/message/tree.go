@@ -84,7 +84,7 @@ func (p *parser) openChild(i int, off int64) {
 // reservePart counts another part, if the limits allow it.
 func (p *parser) reservePart() bool {
 	if p.parts >= MaxParts || p.numberBudget <= 0 {
-		p.summary.Flags |= Truncated
+		p.truncate(true)
 		return false
 	}
 	p.parts++
@@ -112,7 +112,7 @@ func (p *parser) endHeader(off, lines int64) {
 		return
 	}
 	if len(p.open) >= MaxDepth || !p.reservePart() {
-		p.summary.Flags |= Truncated
+		p.truncate(true)
 		part.Media = octetStream
 		return
 	}

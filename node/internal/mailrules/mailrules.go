@@ -55,7 +55,7 @@ func Parse(in admin.Rule) (mailrule.Rule, error) {
 		Conditions: mailrule.Conditions(in.RuleConditions),
 		Action:     mailrule.Action(in.Action), Text: strings.TrimSpace(in.Text), LogOnly: in.LogOnly,
 	}
-	for _, list := range []*[]string{&r.Clients, &r.HELO, &r.Accounts, &r.Senders, &r.Recipients, &r.Headers, &r.Attachments, &r.Spam} {
+	for _, list := range r.Lists() {
 		var trimmed []string
 		for _, value := range *list {
 			trimmed = append(trimmed, strings.TrimSpace(value))

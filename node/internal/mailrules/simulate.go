@@ -53,10 +53,15 @@ func (s *Service) Test(ctx context.Context, q admin.RuleQuery) (admin.RuleResult
 		if err != nil {
 			return admin.RuleResult{}, fmt.Errorf("recipient: %w", err)
 		}
-		sim.addRecipient(text, delivery.RuleRecipient(s.cfg.Directory, origin, to))
+		recipient, err := delivery.RuleRecipient(s.cfg.Directory, origin, to)
+		if err != nil {
+			return admin.RuleResult{}, err
+		}
+		sim.addRecipient(text, recipient)
 	}
 	if len(q.To) == 0 {
-		sim.addRecipient("", mailrule.Recipient{Local: true})
+		anyone := covey.Address{Local: "unknown", Domain: "recipient.invalid"} // for patterns such as *
+		sim.addRecipient("", mailrule.Recipient{Addresses: []covey.Address{anyone}, Local: true})
 	}
 	outcome := sim.finish()
 	return admin.RuleResult{Outcome: outcome, Matches: sim.matches}, nil
@@ -78,6 +83,7 @@ func (s *simulation) addRecipient(name string, to mailrule.Recipient) {
 	if rule == nil || rule.Action == mailrule.Allow {
 		s.hasRecipient = true
 		s.message.Incoming = s.message.Incoming || to.Local
+		s.message.External = s.message.External || !to.Local
 	}
 }
 

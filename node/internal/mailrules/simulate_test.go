@@ -1,13 +1,17 @@
 package mailrules
 
 import (
+	"crypto/ed25519"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/directory/password"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -102,4 +106,51 @@ func FuzzSimulation(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestSimulationWithoutARecipientMatchesAnyAddress(t *testing.T) {
+	s := newService(t, directory.Level, rule("closed", "", "reject", conditions{Recipients: one("*")}))
+	if result, err := s.Test(t.Context(), admin.RuleQuery{}); err != nil || result.Outcome != "reject" {
+		t.Errorf("got %+v, %v", result, err)
+	}
+}
+
+func TestSimulationAppliesOutgoingRulesDespiteALocalRecipient(t *testing.T) {
+	ann := conditions{Senders: one("ann@a.test")}
+	s := newService(t, directory.Level, rule("grey", "", "junk", ann), rule("large", "outgoing", "reject", conditions{Larger: 1}))
+	q := admin.RuleQuery{Account: "ann@a.test", To: []string{"x@a.test", "x@b.test"}, Message: []byte("A: b\n\n")}
+	if result, err := s.Test(t.Context(), q); err != nil || result.Outcome != "reject" {
+		t.Errorf("got %+v, %v", result, err)
+	}
+}
+
+// A failed lookup must not pass for an address without an alias, which an exception might name.
+func TestSimulationReportsAFailedAliasLookup(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	path := filepath.Join(t.TempDir(), "directory")
+	open := func() (*directory.State, *directory.Service) {
+		state, err := directory.OpenState(directory.Config{Path: path})
+		must(err)
+		dir, err := directory.New(directory.ServiceConfig{State: state, Proposer: directorytest.Direct(state), Hasher: password.NewHasher(0)})
+		must(err)
+		return state, dir
+	}
+	state, dir := open()
+	info := directory.NodeInfo{Peer: "127.0.0.1:7947", Gossip: "127.0.0.1:7946", Version: "test", Level: directory.Level}
+	first := &directory.AddNode{ID: 1, Key: make(ed25519.PublicKey, ed25519.PublicKeySize), NodeInfo: info}
+	must(dir.Found(t.Context(), directory.Found{Cluster: covey.ClusterID{1}, Shards: directorytest.Shards, First: first}))
+	ann := directorytest.Add(t, dir, "ann@a.test", "")
+	must(dir.AddAlias(t.Context(), covey.Address{Local: "boss", Domain: "a.test"}, ann.Address))
+	must(state.Close())
+	state, dir = open() // the alias is no longer cached
+	must(state.Close())
+	s := &Service{Config{Directory: dir}, directory.MailRules{Directory: dir}}
+	if result, err := s.Test(t.Context(), admin.RuleQuery{To: one("boss@a.test")}); err == nil {
+		t.Errorf("got %+v", result)
+	}
 }

@@ -85,8 +85,11 @@ func (e *explanation) rejects(from mailrule.Origin, to covey.Address) bool {
 	if relayed { // the rules see the relay's client
 		from.Client = netip.Addr{}
 	}
-	check := directory.MailRules{Directory: e.dir}.Table().Begin(from, nil)
-	rule := check.Recipient(delivery.RuleRecipient(e.dir, from, to))
+	recipient, err := delivery.RuleRecipient(e.dir, from, to)
+	if err != nil {
+		return false // the next step repeats the lookup, and reports the error
+	}
+	rule := directory.MailRules{Directory: e.dir}.Table().Begin(from, nil).Recipient(recipient)
 	switch {
 	case rule == nil || rule.Action != mailrule.Reject:
 		return false

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/admin/ruletext"
@@ -79,14 +78,14 @@ func (c *ruleAddCmd) Run(ctx context.Context, io stdio) error {
 func (c *ruleAddCmd) rule() (admin.Rule, error) {
 	r := admin.Rule{Name: c.Name, Direction: c.Direction, LogOnly: c.LogOnly}
 	r.RuleConditions = admin.RuleConditions{
-		Clients:     splitValues(c.Client),
-		HELO:        splitValues(c.HELO),
-		Accounts:    splitValues(c.Account),
-		Senders:     splitValues(c.Sender),
-		Recipients:  splitValues(c.Recipient),
+		Clients:     c.Client,
+		HELO:        c.HELO,
+		Accounts:    c.Account,
+		Senders:     c.Sender,
+		Recipients:  c.Recipient,
 		Headers:     c.Header,
-		Attachments: splitValues(c.Attachment),
-		Spam:        splitValues(c.Spam),
+		Attachments: c.Attachment,
+		Spam:        c.Spam,
 	}
 	if c.TLS != nil {
 		r.TLS = *c.TLS
@@ -109,17 +108,6 @@ func (c *ruleAddCmd) rule() (admin.Rule, error) {
 		return r, usageError("a rule needs an action: --allow, --reject TEXT or --junk")
 	}
 	return r, nil
-}
-
-// splitValues splits the values of a flag at commas. It keeps empty values, which the node rejects.
-func splitValues(flags []string) []string {
-	var values []string
-	for _, flag := range flags {
-		for value := range strings.SplitSeq(flag, ",") {
-			values = append(values, strings.TrimSpace(value))
-		}
-	}
-	return values
 }
 
 func directionText(direction string) string {

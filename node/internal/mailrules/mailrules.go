@@ -48,7 +48,7 @@ func New(cfg Config) *Service {
 	return s
 }
 
-// Parse validates a rule, and returns it in the form in which it is stored.
+// Parse validates a rule, and returns it in the form in which it is stored, with "*.exe,*.js" as two values.
 func Parse(in admin.Rule) (mailrule.Rule, error) {
 	r := mailrule.Rule{
 		Name: in.Name, Direction: cmp.Or(mailrule.Direction(in.Direction), mailrule.Incoming),
@@ -58,7 +58,13 @@ func Parse(in admin.Rule) (mailrule.Rule, error) {
 	for _, list := range r.Lists() {
 		var trimmed []string
 		for _, value := range *list {
-			trimmed = append(trimmed, strings.TrimSpace(value))
+			parts := strings.Split(value, ",")
+			if list == &r.Headers { // a comma is common in a subject
+				parts = []string{value}
+			}
+			for _, part := range parts {
+				trimmed = append(trimmed, strings.TrimSpace(part))
+			}
 		}
 		*list = trimmed
 	}
@@ -108,36 +114,8 @@ func (s *Service) Add(ctx context.Context, req admin.RuleRequest) (admin.RuleCha
 	if err := s.rules.Set(ctx, directory.SetMailRule{Rule: r, Before: req.Before, Replace: req.Replace}); err != nil {
 		return admin.RuleChange{}, err
 	}
-	return admin.RuleChange{Rule: describe(r), Notes: exceptionNotes(r, s.rules.Table().Rules())}, nil
-}
-
-// exceptionNotes says which rules still apply to the mail that an allow rule matches. It names the first
-// rule for each reason.
-func exceptionNotes(allow mailrule.Rule, table []mailrule.Rule) (notes []string) {
-	if allow.Action != mailrule.Allow {
-		return nil
-	}
-	noted := make(map[string]bool)
-	earlier := true
-	for _, r := range table {
-		earlier = earlier && r.Name != allow.Name
-		sameMail := r.Direction == allow.Direction || r.Direction == mailrule.Both || allow.Direction == mailrule.Both
-		var reason string
-		switch {
-		case r.Action == mailrule.Allow || !sameMail:
-		case allow.AtMessage() && !r.AtMessage():
-			reason = "decides before the message has been read"
-		case len(allow.Recipients) > 0 && r.AtMessage():
-			reason = "decides for all recipients of a message"
-		case earlier:
-			reason = "comes first; to move the exception, add it again with --replace and --before"
-		}
-		if reason != "" && !noted[reason] {
-			noted[reason] = true
-			notes = append(notes, fmt.Sprintf("rule %s makes no exception to rule %s, which %s", allow.Name, r.Name, reason))
-		}
-	}
-	return notes
+	notes := append(valueNotes(r, s.cfg.Directory), exceptionNotes(r, s.rules.Table().Rules())...)
+	return admin.RuleChange{Rule: describe(r), Notes: notes}, nil
 }
 
 // Remove removes a rule.

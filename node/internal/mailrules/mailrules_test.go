@@ -46,9 +46,9 @@ func one(value string) []string { return []string{value} }
 
 func TestAddNormalizesRule(t *testing.T) {
 	s := newService(t, directory.Level)
-	req := admin.RuleRequest{Rule: rule("a", "", "junk", conditions{Attachments: []string{"*.exe", " *.js "}, Spam: []string{"DNSBL", "*", "r*"}})}
+	req := admin.RuleRequest{Rule: rule("a", "", "junk", conditions{Attachments: []string{"*.exe, *.js "}, Headers: one("Subject: a, b"), Spam: []string{"DNSBL", "*", "r*"}})}
 	change, err := s.Add(t.Context(), req)
-	want := rule("a", "incoming", "junk", conditions{Attachments: []string{"*.exe", "*.js"}, Spam: req.Spam})
+	want := rule("a", "incoming", "junk", conditions{Attachments: []string{"*.exe", "*.js"}, Headers: req.Headers, Spam: req.Spam})
 	if diff := cmp.Diff(admin.RuleChange{Rule: want}, change); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
@@ -96,6 +96,29 @@ func TestAddNotesIneffectiveException(t *testing.T) {
 		change, err := s.Add(t.Context(), admin.RuleRequest{Rule: tc.rule, Before: tc.before, Replace: true})
 		if err != nil || !slices.EqualFunc(change.Notes, tc.want, strings.Contains) {
 			t.Errorf("%+v before %q: notes %q, %v", tc.rule, tc.before, change.Notes, err)
+		}
+	}
+}
+
+func TestAddNotesSuspectValue(t *testing.T) {
+	s := newService(t, directory.Level)
+	for _, tc := range []struct {
+		direction string
+		conditions
+		want []string
+	}{
+		{"", conditions{Attachments: one("invoice.exe,*.js,my file.*")}, nil},
+		{"", conditions{Attachments: one(".exe")}, one("exactly that name")},
+		{"", conditions{Attachments: one("*.js,exe")}, one(`"exe" matches only`)},
+		{"", conditions{Attachments: one("*.exe *.js")}, one("single pattern")},
+		{"", conditions{Headers: one("Subject: =?UTF-8?B?eA==?=")}, one("encoded word")},
+		{"", conditions{Recipients: one("*@A.test,ceo@*,ceo*")}, nil},
+		{"", conditions{Recipients: one("*@rival.example")}, one("must be outgoing")},
+		{"both", conditions{Recipients: one("*@rival.example")}, nil},
+	} {
+		change, err := s.Add(t.Context(), admin.RuleRequest{Rule: rule("x", tc.direction, "reject", tc.conditions), Replace: true})
+		if err != nil || !slices.EqualFunc(change.Notes, tc.want, strings.Contains) {
+			t.Errorf("%+v: notes %q, %v", tc.conditions, change.Notes, err)
 		}
 	}
 }

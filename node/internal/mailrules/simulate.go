@@ -31,6 +31,7 @@ const accepted = "accept"
 
 var (
 	fieldStart = regexp.MustCompile(`^[!-9;-~]+[ \t]*:`) // RFC 5322 sections 2.2 and 4.5
+	nextInMbox = regexp.MustCompile(`\n\r?\nFrom .*\n[!-9;-~]+:`)
 	returnPath = regexp.MustCompile(`(?im)^Return-Path:\s*(<[^>]*>|\S+@\S+)`)
 )
 
@@ -56,6 +57,9 @@ func (s *Service) Test(ctx context.Context, q admin.RuleQuery) (admin.RuleResult
 		recipient, err := delivery.RuleRecipient(s.cfg.Directory, origin, to)
 		if err != nil {
 			return admin.RuleResult{}, err
+		}
+		if !recipient.Local && q.Account == "" {
+			return admin.RuleResult{}, covey.Errorf(covey.Invalid, "only an account can send to %s, which is not local; specify one with --account", to)
 		}
 		sim.addRecipient(text, recipient)
 	}
@@ -123,6 +127,9 @@ func readMessage(q admin.RuleQuery) (m mailrule.Message, err error) {
 	text := bytes.TrimLeft(q.Message, "\ufeff\r\n")
 	if bytes.HasPrefix(text, []byte("From ")) && !fieldStart.Match(text) { // mbox
 		_, text, _ = bytes.Cut(text, []byte("\n"))
+		if nextInMbox.Match(text) {
+			return m, covey.Errorf(covey.Invalid, "the mbox file has several messages; save one of them as an .eml file")
+		}
 	}
 	if len(q.Message) > 0 && !fieldStart.Match(text) {
 		return m, covey.Errorf(covey.Invalid, "the message does not start with a header field; save its source as an .eml file")

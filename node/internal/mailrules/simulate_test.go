@@ -82,6 +82,8 @@ func TestSimulationRejectsBadInput(t *testing.T) {
 	}{
 		"PDF":        {admin.RuleQuery{Message: []byte("%PDF-1.4\n")}, covey.Invalid},
 		"UTF-16":     {admin.RuleQuery{Message: []byte("\xff\xfeT\x00o\x00:\x00")}, covey.Invalid},
+		"mbox":       {admin.RuleQuery{Message: []byte("From a\nA: b\n\nFrom b\nA: c\n")}, covey.Invalid},
+		"relaying":   {admin.RuleQuery{From: "ann@a.test", To: one("x@rival.example")}, covey.Invalid},
 		"too large":  {admin.RuleQuery{Message: make([]byte, maxMessage+1)}, covey.Limit},
 		"recipients": {admin.RuleQuery{To: slices.Repeat(one("a@a.test"), maxRecipients+1)}, covey.Limit},
 		"recipient":  {admin.RuleQuery{To: one("a.test")}, covey.Invalid},

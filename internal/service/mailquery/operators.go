@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/idna"
+
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
@@ -112,8 +114,8 @@ func (p *parser) textTerm(name, value string) (*search.Query, error) {
 		return hasAddress(name, p.isOwnOrSubaddress), nil
 	}
 	if isAddressField && p.strict {
-		if want, ok := fullAddress(value); ok {
-			return hasAddress(name, func(a *message.Address) bool { return strings.EqualFold(a.Mailbox+"@"+a.Host, want) }), nil
+		if q, err := exactAddress(name, value); q != nil || err != nil {
+			return q, err
 		}
 	}
 	inFileName := name == "filename" && value != ""
@@ -180,14 +182,34 @@ func (p *parser) isOwnOrSubaddress(a *message.Address) bool {
 	return p.IsOwn(addr) || p.IsOwn(base)
 }
 
-// fullAddress returns the address in "ann@example.org", "<ann@example.org>" or "Ann <ann@example.org>". It
-// need not be valid, because bad mail often has an invalid address.
-func fullAddress(value string) (string, bool) {
-	if i := strings.LastIndexByte(value, '<'); i >= 0 {
-		value = strings.TrimSuffix(value[i+1:], ">")
+// exactAddress returns the query for "ann@example.org", "<ann@example.org>" or "Ann <ann@example.org>", or nil
+// for other text. The address need not be valid, because bad mail often has an invalid one.
+func exactAddress(field, value string) (*search.Query, error) {
+	addr := value
+	if _, rest, found := strings.Cut(value, "<"); found {
+		addr = strings.TrimSpace(strings.TrimSuffix(rest, ">"))
 	}
-	at := strings.LastIndexByte(value, '@')
-	return value, at > 0 && at < len(value)-1
+	at := strings.LastIndexByte(addr, '@')
+	switch {
+	case addr == "":
+		return nil, SyntaxError("the address is empty")
+	case at <= 0 || at == len(addr)-1:
+		return nil, nil
+	case strings.ContainsAny(addr, ",;"):
+		return nil, SyntaxError(field + ": takes one address; join several with OR")
+	}
+	domain := asciiDomain(addr[at+1:])
+	return hasAddress(field, func(a *message.Address) bool {
+		return strings.EqualFold(a.Mailbox, addr[:at]) && asciiDomain(a.Host) == domain
+	}), nil
+}
+
+// asciiDomain returns the same text for all spellings of a domain name.
+func asciiDomain(name string) string {
+	if ascii, err := idna.Lookup.ToASCII(name); err == nil {
+		return ascii
+	}
+	return strings.ToLower(name)
 }
 
 // badValue returns the error for an invalid operator value.

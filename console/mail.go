@@ -2,8 +2,6 @@ package console
 
 import (
 	"cmp"
-	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -95,7 +93,7 @@ func (m mailPages) search(v *request) error {
 	}
 	page.Found = &found
 	// The form has the ID, so that a double click or a reload continues one removal instead of splitting it.
-	page.NewID = fmt.Sprintf("%012x", 1+rand.Uint64N(1<<48-1))
+	page.NewID = mailscan.NewID()
 	page.Groups = mailscan.Groups(found.Matches)
 	page.Incomplete = page.Incomplete || len(found.Problems) > 0
 	return v.show("mail", "Remove mail", page)

@@ -50,7 +50,7 @@ func Search(call func(admin.MailSearchRequest) (admin.MailMatches, error), q adm
 // only if the first batch was rejected, so that nothing has been removed.
 func Remove(call func(admin.MailRemoveRequest) (admin.MailRemoval, error), req admin.MailRemoveRequest, matches []admin.MailMatch) (admin.MailRemoval, error) {
 	if req.ID == "" && !req.Permanent {
-		req.ID = newID() // an ID from the node would be lost with its response
+		req.ID = NewID() // an ID from the node would be lost with its response
 	}
 	var all admin.MailRemoval
 	for batch := range slices.Chunk(matches, pagesize.Of(admin.MaxMailRefs)) {
@@ -78,8 +78,8 @@ func Remove(call func(admin.MailRemoveRequest) (admin.MailRemoval, error), req a
 	return all, nil
 }
 
-// newID returns an ID in the form that the node requires: 12 hexadecimal digits.
-func newID() string {
+// NewID returns the ID for a new removal: 12 hexadecimal digits.
+func NewID() string {
 	var b [6]byte
 	rand.Read(b[:])
 	return hex.EncodeToString(b[:])

@@ -1,6 +1,7 @@
 package mailremoval
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -18,6 +19,7 @@ import (
 	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/node/admin"
+	"github.com/covey-mail/covey/node/internal/autosave"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -84,7 +86,7 @@ func (w *worker) run(ctx context.Context) (reply, error) {
 			break
 		}
 	}
-	if w.Step == removeStep {
+	if w.Sums != nil {
 		out.Queued, out.QueuesKnown = w.countQueued()
 	}
 	return out, nil
@@ -151,11 +153,15 @@ func (w *worker) remove(ctx context.Context, a target, removals mailbox.Removals
 	s := scan{worker: w, account: a.ID, match: w.query.Match, only: a.Refs}
 	uids := make(map[covey.MailboxID][]covey.UID)
 	var retained []uint64
+	var drafts []storage.Retained
 	err = s.run(ctx, func(c *found) {
 		if !slices.Contains(a.Refs, c.ref) {
 			return
 		}
 		r.HasMeetings = r.HasMeetings || imip.Find(c.summary.Root) != nil
+		if w.Removal.ID == 0 && c.message.Flags.System&covey.Draft != 0 { // otherwise the expiry deletes the autosave
+			drafts = append(drafts, storage.Retained{Account: a.ID, Deleted: cmp.Or(c.deleted, time.Now()), Message: *c.message})
+		}
 		if c.ref.Folder == deletedMail {
 			retained = append(retained, c.ref.Number)
 			return
@@ -164,6 +170,9 @@ func (w *worker) remove(ctx context.Context, a target, removals mailbox.Removals
 	})
 	if err != nil {
 		return r, err
+	}
+	if err := autosave.DropLocal(ctx, w.cfg.Shards, w.Shard, drafts); err != nil { // on a full disk, the removal may still work
+		w.cfg.Logger.Warn("cannot delete the autosave of a purged draft", "err", err)
 	}
 	if r.Changed, err = removals.Hide(ctx, retained, w.Removal); err != nil {
 		return r, err

@@ -35,7 +35,7 @@ type fixture struct {
 func newFixture(t testing.TB, c *mailboxtest.Cluster) *fixture {
 	c.Keep.Store(int64(time.Hour))
 	f := &fixture{Cluster: c, t: t, pageTime: time.Hour}
-	f.cfg = Config{Mailboxes: c.Service, Searches: search.NewLimiter(1), Memory: memory.New(1<<20, time.Minute), Logger: slog.New(slog.DiscardHandler)}
+	f.cfg = Config{Shards: c, Mailboxes: c.Service, Searches: search.NewLimiter(1), Memory: memory.New(1<<20, time.Minute), Logger: slog.New(slog.DiscardHandler)}
 	var err error
 	f.reader, err = c.Local(1)
 	f.must(err)
@@ -158,12 +158,15 @@ func TestSearchMatchesModel(t *testing.T) {
 	}
 	pagesize.Set(t, 3)
 	folders := []string{"INBOX", "Junk", "Trash"}
-	for seed := range uint64(6) {
+	for seed := range uint64(8) {
 		open := mailboxtest.New
 		if seed%2 == 0 {
 			open = mailboxtest.OnDisk
 		}
 		f := newFixture(t, open(t, 1))
+		if seed%4 == 0 {
+			f.convert(1)
+		}
 		random := rand.New(rand.NewPCG(seed, 0))
 		var model []item
 		for i := range 40 {
@@ -178,6 +181,9 @@ func TestSearchMatchesModel(t *testing.T) {
 				m.folder = "Archive"
 			}
 			model = append(model, m)
+		}
+		if seed == 2 {
+			f.convert(1)
 		}
 		for query, matches := range queries {
 			var want []string
@@ -365,7 +371,7 @@ func FuzzRefAndCursor(f *testing.F) {
 		}
 		f.Add(r.String())
 	}
-	f.Add(cursor{ID: 1, Local: "a", Domain: "b", Rest: &position{2, 3}}.String())
+	f.Add(cursor{ID: 1, Rest: &position{2, 3}}.String())
 	f.Fuzz(func(t *testing.T, s string) {
 		if r, err := parseRef(s); err == nil && r.String() != s {
 			t.Errorf("got %+v", r)

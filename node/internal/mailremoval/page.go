@@ -19,26 +19,15 @@ const (
 
 // A cursor names the last account that a page has served.
 type cursor struct {
-	ID      covey.AccountID `json:"i"`
-	Local   string          `json:"l,omitempty"`
-	Domain  string          `json:"d,omitempty"`
-	Removed int64           `json:"r,omitempty"` // Unix time; 0 for a current account
+	ID covey.AccountID `json:"i"`
 
 	// Rest is where to continue if the account is not finished. It is valid only in Shard.
 	Rest  *position     `json:"p,omitempty"`
 	Shard covey.ShardID `json:"s,omitempty"`
 }
 
-func cursorAt(a account) cursor {
-	c := cursor{ID: a.ID, Local: a.Address.Local, Domain: a.Address.Domain}
-	if !a.Removed.IsZero() {
-		c.Removed = a.Removed.Unix()
-	}
-	return c
-}
-
 func (c cursor) String() string {
-	b, _ := json.Marshal(c) // it has only numbers and strings
+	b, _ := json.Marshal(c) // it has only numbers
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
@@ -79,7 +68,6 @@ func (s *Service) page(ctx context.Context, sc *scope, after string, t task) (pa
 	for _, a := range accounts {
 		p.changed += replies.of(a).Changed // these are not dropped, because repeating them would count 0
 	}
-	continues := at.Rest != nil
 	at.Rest = nil
 	for _, a := range accounts {
 		r := replies.of(a)
@@ -87,10 +75,10 @@ func (s *Service) page(ctx context.Context, sc *scope, after string, t task) (pa
 			more = true
 			break
 		}
-		if !continues { // if it has been renamed meanwhile, its old address still marks the place
-			at = cursorAt(a)
+		at = cursor{ID: a.ID, Rest: r.Rest, Shard: a.Shard}
+		if a.hidden {
+			continue
 		}
-		at.Rest, at.Shard = r.Rest, a.Shard
 		if a.skipped {
 			p.Skipped++
 			continue
@@ -119,7 +107,7 @@ func (s *Service) page(ctx context.Context, sc *scope, after string, t task) (pa
 func (sc *scope) next(ctx context.Context, at cursor) (accounts []account, more bool, err error) {
 	if sc.only == 0 && at.Rest == nil {
 		limit := pagesize.Of(maxPageAccounts)
-		accounts, err = sc.list(ctx, at, limit)
+		accounts, err = sc.list(ctx, at.ID, limit)
 		return accounts, len(accounts) == limit, err
 	}
 	a, err := sc.byID(ctx, cmp.Or(sc.only, at.ID))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/memory"
@@ -18,7 +19,7 @@ import (
 
 const (
 	retainedBatch = 256
-	readMemory    = 4 << 20 // bytes for the buffers of a search in one message, including a reparse
+	readMemory    = 4 << 20 // bytes for the buffers of a search in one message
 )
 
 var errPageFull = errors.New("the page is full")
@@ -41,6 +42,8 @@ type found struct {
 	folder  string
 	message *storage.Message
 	summary *message.Summary
+
+	deleted time.Time // zero unless it is a retained copy
 }
 
 func (s *scan) run(ctx context.Context, fn func(*found)) error {
@@ -120,7 +123,8 @@ func (s *scan) deleted(ctx context.Context, fn func(*found)) error {
 				continue
 			}
 			matcher := search.NewUnindexedMatcher(s.match, &storage.Mailbox{Name: e.Folder, Use: e.Use})
-			if err := s.visit(ctx, matcher, found{ref: ref{position: at}, folder: e.Folder, message: &e.Message}, fn); err != nil {
+			c := found{ref: ref{position: at}, folder: e.Folder, message: &e.Message, deleted: e.Deleted}
+			if err := s.visit(ctx, matcher, c, fn); err != nil {
 				return err
 			}
 		}
@@ -137,7 +141,6 @@ func (s *scan) visit(ctx context.Context, matcher *search.Matcher, c found, fn f
 		switch {
 		case matches:
 			c.ref.Account = s.account
-			c.ref.stamp = stamp{c.message.Date.Unix(), sumOf(c.summary)}
 			fn(&c)
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -154,7 +157,7 @@ func (s *scan) visit(ctx context.Context, matcher *search.Matcher, c found, fn f
 	return nil
 }
 
-// examine sets c.summary, and reports whether the copy matches.
+// examine sets c.summary and the stamp, and reports whether the copy matches.
 func (s *scan) examine(ctx context.Context, matcher *search.Matcher, c *found) (matches bool, err error) {
 	m := c.message
 	if m.Summary, err = s.reader.Summary(m.Body); err != nil {
@@ -162,14 +165,30 @@ func (s *scan) examine(ctx context.Context, matcher *search.Matcher, c *found) (
 	}
 	// The memory is held for only one message, because all shards of a node work concurrently.
 	defer s.memory.ShrinkTo(0)
-	if need := readMemory + message.DecodeMemory(m.Summary); !s.memory.TryGrowTo(need) {
-		// A search that holds the memory may be waiting for the slot.
-		if err := s.slot.Pause(func() error { return s.memory.GrowTo(ctx, need) }); err != nil {
-			return false, err
-		}
-	}
-	if c.summary, err = message.Decode(m.Summary); err != nil {
+	need := readMemory + message.DecodeMemory(m.Summary)
+	if err := s.reserve(ctx, need); err != nil {
 		return false, err
 	}
-	return matcher.MatchSource(s.slot, m, c.summary, s.cfg.Mailboxes.Source(ctx, s.Shard, m))
+	stored, err := message.Decode(m.Summary)
+	if err != nil {
+		return false, err
+	}
+	c.ref.stamp = stamp{m.Date.Unix(), sumOf(stored)}
+	if err := s.reserve(ctx, need+stored.RereadMemory()); err != nil {
+		return false, err
+	}
+	// A sender can push an address or a file name beyond the limits of the stored summary.
+	src := s.cfg.Mailboxes.Source(ctx, s.Shard, m)
+	if c.summary, err = stored.Complete(src); err != nil {
+		return false, err
+	}
+	return matcher.MatchSource(s.slot, m, c.summary, src)
+}
+
+// reserve waits for memory without the slot, because a search that holds the memory may be waiting for that.
+func (s *scan) reserve(ctx context.Context, bytes int64) error {
+	if s.memory.TryGrowTo(bytes) {
+		return nil
+	}
+	return s.slot.Pause(func() error { return s.memory.GrowTo(ctx, bytes) })
 }

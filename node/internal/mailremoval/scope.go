@@ -1,10 +1,10 @@
 package mailremoval
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
@@ -17,6 +17,7 @@ type account struct {
 	from               position
 	refs               []ref
 	skipped            bool // the caller may not change its mail
+	hidden             bool // nor know of it, because it belonged to a former owner of the domain
 }
 
 // A scope is the accounts that a request selects among those of its caller.
@@ -24,7 +25,7 @@ type scope struct {
 	Caller
 	dir     *directory.Service
 	only    covey.AccountID // 0 unless the request names an account
-	domains []string        // sorted; a single "" stands for all
+	domains []string        // a single "" stands for all
 }
 
 var errOutside = covey.Errorf(covey.Denied, "the account is not among those that you may search")
@@ -34,7 +35,7 @@ func (s *Service) scope(ctx context.Context, c Caller, q admin.MailQuery) (*scop
 		return nil, err
 	}
 	dir := s.cfg.Directory
-	sc := &scope{Caller: c, dir: dir, domains: slices.Sorted(slices.Values(c.Domains))}
+	sc := &scope{Caller: c, dir: dir, domains: c.Domains}
 	if c.Operator {
 		sc.domains = []string{""}
 	}
@@ -130,36 +131,21 @@ func (sc *scope) accountsOf(ctx context.Context, refs []string) ([]account, erro
 	return list, nil
 }
 
-// list returns up to limit accounts that follow the cursor: current ones by address, then removed ones by
-// the time of their removal.
-func (sc *scope) list(ctx context.Context, after cursor, limit int) ([]account, error) {
-	var list []account
-	add := func(a directory.Retained) {
-		if sc.has(a) {
-			list = append(list, account{Retained: a, skipped: !sc.permits(ctx, a.Account)})
-		}
-	}
+// list returns up to limit accounts in ID order.
+func (sc *scope) list(ctx context.Context, after covey.AccountID, limit int) ([]account, error) {
+	var all []directory.Retained
 	for _, domain := range sc.domains {
-		if after.Removed != 0 || len(list) == limit {
-			break
-		}
-		page, err := sc.dir.Accounts(directory.Page{Domain: domain, After: covey.Address{Local: after.Local, Domain: after.Domain}, Limit: limit - len(list)})
-		if err != nil && !errors.Is(err, covey.NotFound) { // NotFound: the domain has just been removed
+		page, err := directory.AccountsByID(sc.dir, domain, after, limit)
+		if err != nil {
 			return nil, err
 		}
-		for _, a := range page {
-			add(directory.Retained{Account: a})
-		}
+		all = append(all, page...)
 	}
-	last := directory.Retained{Account: directory.Account{ID: after.ID}, Removed: time.Unix(after.Removed, 0)}
-	for len(list) < limit {
-		page, err := sc.dir.RetainedAccounts(last, limit-len(list))
-		if err != nil || len(page) == 0 {
-			return list, err
-		}
-		for _, last = range page {
-			add(last)
-		}
+	slices.SortFunc(all, func(a, b directory.Retained) int { return cmp.Compare(a.ID, b.ID) })
+	var list []account
+	for _, a := range all[:min(limit, len(all))] {
+		hidden := !sc.has(a)
+		list = append(list, account{Retained: a, hidden: hidden, skipped: hidden || !sc.permits(ctx, a.Account)})
 	}
 	return list, nil
 }

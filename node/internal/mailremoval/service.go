@@ -9,9 +9,8 @@
 package mailremoval
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/admin/mailscan"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/service/mailquery"
@@ -37,7 +37,7 @@ type Config struct {
 	Self      covey.NodeID
 	Directory *directory.Service
 	Table     *route.Table
-	Shards    *route.Shards
+	Shards    mailbox.Shards
 	Mailboxes *mailbox.Service
 	Peers     *peers.Client
 	Undelete  *undelete.Service
@@ -101,6 +101,9 @@ func (s *Service) Remove(ctx context.Context, c Caller, r admin.MailRemoveReques
 		res.ID = fmt.Sprintf("%0*x", idDigits, t.Removal.ID)
 		res.Until = time.Now().Add(s.cfg.Directory.Settings().KeepDeleted).UTC().Truncate(time.Second)
 	}
+	if c.Operator { // the queues hold the mail of all domains
+		t.Sums = sumsOf(accounts)
+	}
 	replies := s.dispatch(ctx, t, accounts)
 	hasMeetings := false
 	for _, a := range accounts {
@@ -112,7 +115,11 @@ func (s *Service) Remove(ctx context.Context, c Caller, r admin.MailRemoveReques
 	if hasMeetings {
 		res.Notes = append(res.Notes, "some of the messages are invitations; events that were added to calendars are still there")
 	}
-	res.Notes = append(res.Notes, replies.queueNotes()...)
+	if c.Operator {
+		res.Notes = append(res.Notes, replies.queueNotes()...)
+	} else {
+		res.Notes = append(res.Notes, "if any copies are still queued, they were not removed, and may be delivered later")
+	}
 	return res, nil
 }
 
@@ -150,13 +157,9 @@ func (s *Service) removal(c Caller, r admin.MailRemoveRequest) (storage.Removal,
 		return storage.Removal{}, nil
 	case s.cfg.Directory.Settings().KeepDeleted == 0:
 		return storage.Removal{}, covey.Errorf(covey.Invalid, "deleted mail is not kept, so the removal could not be undone; use --permanent to remove the messages anyway")
-	case r.ID != "":
-		id, err := parseID(r.ID)
-		return storage.Removal{ID: id, ByOperator: c.Operator}, err
 	}
-	var b [8]byte
-	rand.Read(b[len(b)-idDigits/2:])
-	return storage.Removal{ID: max(binary.BigEndian.Uint64(b[:]), 1), ByOperator: c.Operator}, nil
+	id, err := parseID(cmp.Or(r.ID, mailscan.NewID()))
+	return storage.Removal{ID: id, ByOperator: c.Operator}, err
 }
 
 func parseID(s string) (uint64, error) {

@@ -15,13 +15,7 @@ import (
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/route"
-	"github.com/covey-mail/covey/storage"
 )
-
-// confirmedGroups are Raft groups whose leadership needs no confirmation.
-type confirmedGroups struct{ route.Groups }
-
-func (confirmedGroups) ReadIndex(context.Context, covey.ShardID) error { return nil }
 
 // newService returns the Service of a node that leads all shards, with an account for each address.
 func newService(t testing.TB, open func(testing.TB, int) *mailboxtest.Cluster, addresses ...string) (*fixture, *Service, []directory.Account) {
@@ -34,14 +28,6 @@ func newService(t testing.TB, open func(testing.TB, int) *mailboxtest.Cluster, a
 	for shard := range dir.Shards() {
 		cfg.Table.Learn(shard+1, 1, cfg.Self)
 	}
-	cfg.Shards = route.NewShards(route.Config{
-		Groups: confirmedGroups{},
-		Admit:  func(context.Context, covey.ShardID) error { return nil },
-		Local: func(id covey.ShardID) (storage.Reader, bool) {
-			r, err := f.Local(id)
-			return r, err == nil
-		},
-	})
 	f.must(dir.SetSettings(t.Context(), directory.SetSettings{KeepDeleted: new(time.Hour)}))
 	var accounts []directory.Account
 	for _, text := range addresses {

@@ -92,6 +92,17 @@ func (rs replies) of(a account) result {
 	return r
 }
 
+// sumsOf returns the checksums of the accounts' references.
+func sumsOf(accounts []account) map[uint32]bool {
+	sums := make(map[uint32]bool)
+	for _, a := range accounts {
+		for _, r := range a.refs {
+			sums[r.Sum] = true
+		}
+	}
+	return sums
+}
+
 func (rs replies) queueNotes() (notes []string) {
 	queued, known := 0, true
 	for _, r := range rs {
@@ -107,12 +118,11 @@ func (rs replies) queueNotes() (notes []string) {
 	return notes
 }
 
-// dispatch runs a task concurrently in the shards of the accounts. A removal goes to all shards, because
-// any of them may have queued a copy.
+// dispatch runs a task concurrently in the shards of the accounts. A task with Sums goes to all shards,
+// because any of them may have queued a copy.
 func (s *Service) dispatch(ctx context.Context, t task, accounts []account) replies {
 	targets := make(map[covey.ShardID][]target)
-	if t.Step == removeStep {
-		t.Sums = make(map[uint32]bool)
+	if t.Sums != nil {
 		for shard := range s.cfg.Directory.Shards() {
 			targets[shard+1] = nil
 		}
@@ -120,9 +130,6 @@ func (s *Service) dispatch(ctx context.Context, t task, accounts []account) repl
 	for _, a := range accounts {
 		if !a.skipped {
 			targets[a.Shard] = append(targets[a.Shard], target{ID: a.ID, From: a.from, Refs: a.refs})
-		}
-		for _, r := range a.refs {
-			t.Sums[r.Sum] = true
 		}
 	}
 	all := make(replies)

@@ -54,11 +54,29 @@ func TestQueryOfTracedMessage(t *testing.T) {
 		{"<truncated…", eve, 1, bySender},
 		{"", `"a" OR "e"@example.net`, 1, ""},
 		{"", "", 1, ""},
+		{"", "eve", 1, ""}, // it would match any address that contains it
 		{"", eve, 0, ""},
 	} {
 		m := tracedMessage{MessageID: c.id, From: c.from, Size: c.size, Events: events}
 		if got := m.Query(); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+// Without the subject, the search would select all of the sender's mail of three days.
+func TestQueryOfTracedMessageHasItsSubject(t *testing.T) {
+	for subject, want := range map[string]string{
+		"Reset your password":    ` subject:"Reset your password"`,
+		`Say " OR "e`:            ` subject:"Say"`,
+		"Truncated by the l…":    ` subject:"Truncated by the l"`,
+		`"Quoted" text`:          ` subject:"Quoted"`,
+		strings.Repeat("語", 200): ` subject:"` + strings.Repeat("語", 50) + `"`,
+		`" "`:                    "",
+	} {
+		m := tracedMessage{From: "eve@example.net", Subject: subject, Size: 1, Events: []traceEvent{{Time: time.Unix(0, 0)}}}
+		if got := m.Query(); got != `from:"eve@example.net" after:1969-12-31 before:1970-01-03`+want {
+			t.Errorf("%q: got %q", subject, got)
 		}
 	}
 }

@@ -39,17 +39,24 @@ type tracedMessage struct {
 // searchableID matches a Message-ID that the log has not truncated, and that a query can quote.
 var searchableID = regexp.MustCompile(`^<[!#-;=?-~]+>$`)
 
+// searchablePhrase matches a part of a subject that a query can quote. The log ends a long subject with "…".
+var searchablePhrase = regexp.MustCompile(`[\pL\pN][^"…]{0,49}`)
+
 // Query returns the search that finds the message in mailboxes, or "" if too little is known about it.
 func (m *tracedMessage) Query() string {
 	if searchableID.MatchString(m.MessageID) {
 		return `message-id:"` + m.MessageID + `"`
 	}
-	if m.From == "" || m.Size == 0 || strings.ContainsAny(m.From, `"“”`) { // without a size, it was never received
+	if !strings.Contains(m.From, "@") || m.Size == 0 || strings.ContainsAny(m.From, `"“”`) { // without a size, it was never received
 		return ""
 	}
 	// A day on each side covers the time zone in which the query is read.
 	day := m.Events[0].Time.UTC()
-	return fmt.Sprintf(`from:"%s" after:%s before:%s`, m.From, day.AddDate(0, 0, -1).Format(time.DateOnly), day.AddDate(0, 0, 2).Format(time.DateOnly))
+	query := fmt.Sprintf(`from:"%s" after:%s before:%s`, m.From, day.AddDate(0, 0, -1).Format(time.DateOnly), day.AddDate(0, 0, 2).Format(time.DateOnly))
+	if phrase := searchablePhrase.FindString(m.Subject); phrase != "" {
+		query += ` subject:"` + strings.TrimSpace(phrase) + `"`
+	}
+	return query
 }
 
 type traceEvent struct {

@@ -260,7 +260,9 @@ type deletedPurgeCmd struct {
 
 func (c *deletedPurgeCmd) Run(ctx context.Context, io stdio) error {
 	if !c.Yes && io.interactive() {
-		if err := io.confirm(ctx, "The purged messages, folders, events and contacts of "+c.Address+" can no longer be recovered with `covey undelete`."); err != nil {
+		warning := "The purged messages, folders, events and contacts of " + c.Address + " can no longer be recovered with `covey undelete`. " +
+			"Messages that an admin has removed from the account are purged too, so `covey mail undo` cannot restore them."
+		if err := io.confirm(ctx, warning); err != nil {
 			return err
 		}
 	}

@@ -123,3 +123,52 @@ func (r *adminRace) removeMail() {
 	}
 	r.round()
 }
+
+func TestAdminOfSeveralDomainsSeesOwnMailSearches(t *testing.T) {
+	t.Parallel()
+	f := newTenants(t)
+	both := f.as(admin.DomainAdmin, "example.org", rival)
+	search := admin.MailSearchRequest{MailQuery: admin.MailQuery{Query: "subject:both", All: true}}
+	if _, err := control.Run(both, f.n.control, ops.MailSearch, search); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(entries int) {
+		t.Helper()
+		page, err := control.Run(both, f.n.control, ops.AuditList, admin.AuditRequest{})
+		if err != nil || len(page.Entries) != entries {
+			t.Errorf("got %+v, error %v; want %d entries", page.Entries, err, entries)
+		}
+	}
+	expect(1)
+	switchDomain(t, f.n, rival, option.Suspended, option.On)
+	expect(0)
+}
+
+func TestMailRemovalCoversEveryKindOfAccount(t *testing.T) {
+	t.Parallel()
+	f := newTenants(t)
+	const room, disabled = "room@example.org", "disabled@example.org"
+	for _, name := range []string{room, disabled} {
+		call(t, f.n, ops.UserAdd, admin.UserRequest{Address: name, Hash: new(cheapPassword)})
+	}
+	call(t, f.n, ops.UserShare, admin.Share{Address: aliceAddr, Delegate: bobAddr})
+	for _, name := range []string{aliceAddr, room, disabled} {
+		submit(t, f.n, "phish", name)
+	}
+	call(t, f.n, ops.DomainAdd, admin.Name{Name: "alias.example"})
+	call(t, f.n, ops.AliasAdd, admin.Alias{Address: "@alias.example", Targets: []string{"@example.org"}})
+	search := admin.MailSearchRequest{MailQuery: admin.MailQuery{Query: "subject:phish", Domain: "alias.example"}}
+	waitFor(t, "the messages are delivered", func() bool { return len(call(t, f.n, ops.MailSearch, search).Matches) == 3 })
+	call(t, f.n, ops.UserSet, admin.UserRequest{Address: room, Room: new(true)})
+	call(t, f.n, ops.UserSet, admin.UserRequest{Address: disabled, Disabled: new(true)})
+	switchDomain(t, f.n, "example.org", option.Suspended, option.On)
+
+	refs := refsOf(call(t, f.n, ops.MailSearch, search))
+	removal := call(t, f.n, ops.MailRemove, admin.MailRemoveRequest{MailQuery: search.MailQuery, Refs: refs})
+	if removal.Removed != 3 || removal.Problems != nil {
+		t.Errorf("removal: %+v", removal)
+	}
+	if got := call(t, f.n, ops.MailUndo, admin.MailUndoRequest{ID: removal.ID}); got.Restored != 3 {
+		t.Errorf("undo: %+v", got)
+	}
+}

@@ -25,10 +25,10 @@ const (
 // AuditLog returns a page of the audit log, newest first. Without a quorum, it returns what this
 // node has.
 func (s *Server) AuditLog(ctx context.Context, r admin.AuditRequest) (admin.AuditPage, error) {
-	return s.searchAudit(ctx, r, func(*admin.AuditEntry) bool { return true })
+	return s.searchAudit(ctx, r, func(directory.AuditEntry) bool { return true })
 }
 
-func (s *Server) searchAudit(ctx context.Context, r admin.AuditRequest, visible func(*admin.AuditEntry) bool) (admin.AuditPage, error) {
+func (s *Server) searchAudit(ctx context.Context, r admin.AuditRequest, visible func(directory.AuditEntry) bool) (admin.AuditPage, error) {
 	page := admin.AuditPage{Entries: []admin.AuditEntry{}}
 	if r.Limit < 0 || r.Limit > maxAuditEntries {
 		return page, covey.Errorf(covey.Invalid, "limit %d is out of range: the maximum is %d", r.Limit, maxAuditEntries)
@@ -50,7 +50,7 @@ func (s *Server) searchAudit(ctx context.Context, r admin.AuditRequest, visible 
 			e := describeAudit(stored)
 			compared := e
 			compared.Target = s.withStoredDomain(e.Target)
-			if !matchesAudit(&r, &compared) || !visible(&e) {
+			if !matchesAudit(&r, &compared) || !visible(stored) {
 				continue
 			}
 			if len(page.Entries) == limit {

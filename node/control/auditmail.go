@@ -2,10 +2,12 @@ package control
 
 import (
 	"context"
+	"encoding/json"
 	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/redact"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/node/admin"
@@ -64,7 +66,7 @@ func isMailAccess(operation string) bool {
 }
 
 // addScope logs a domain admin's domains if the request names none. A single one becomes the entry's
-// target, without which ownAudit would hide the entry from the admin.
+// target. Without them, ownsEntry would hide the entry from the admin.
 func addScope(fields map[string]string, c Caller) {
 	switch {
 	case c.Role != admin.DomainAdmin || auditTarget(fields) != "":
@@ -73,6 +75,21 @@ func addScope(fields map[string]string, c Caller) {
 	default:
 		setField(fields, "domains", strings.Join(c.Domains, ", "))
 	}
+}
+
+// ownsEntry reports whether the target of an entry was in the scope, or all domains that addScope has logged.
+func (d *scope) ownsEntry(e directory.AuditEntry) bool {
+	if e.Target != "" || !isMailAccess(e.Operation) {
+		return d.ownedAt(e.Target, e.Time)
+	}
+	var fields map[string]string
+	_ = json.Unmarshal([]byte(e.Request), &fields) // on error, the name is empty, which no scope has
+	for name := range strings.SplitSeq(fields["domains"], ", ") {
+		if !d.ownedAt(name, e.Time) {
+			return false
+		}
+	}
+	return true
 }
 
 // recordCount adds an entry for the messages that a call has removed or restored. The call's own entry

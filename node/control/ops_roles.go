@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 
+	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -23,9 +24,9 @@ func (s *Server) roleOperations() []row {
 // ownAudit lists only the admin's own entries, because the requests of others can name other domains.
 func ownAudit(ctx context.Context, d *scope, r admin.AuditRequest, _ Operation[admin.AuditRequest, admin.AuditPage]) (admin.AuditPage, error) {
 	c := CallerOf(ctx)
-	page, err := d.s.searchAudit(ctx, r, func(e *admin.AuditEntry) bool {
+	page, err := d.s.searchAudit(ctx, r, func(e directory.AuditEntry) bool {
 		// The name may have belonged to an admin of other domains before.
-		return e.Who == c.Name && e.Via == string(c.Via) && e.Role == admin.DomainAdmin && d.ownedAt(e.Target, e.Time)
+		return e.Who == c.Name && e.Via == string(c.Via) && e.Role == string(admin.DomainAdmin) && d.ownsEntry(e)
 	})
 	for i := range page.Entries {
 		e := &page.Entries[i]

@@ -9,13 +9,17 @@ import (
 	"github.com/covey-mail/covey"
 )
 
-// AccountsByID returns a page of the current and the retained accounts of a domain, or of all domains if it is
-// empty. Removed is zero for a current account. They are in ID order, so a listing meets each account once
-// even if it is renamed, removed or revived between pages. A limit of 0 or above MaxPage means MaxPage.
-func AccountsByID(s *Service, domain string, after covey.AccountID, limit int) ([]Retained, error) {
+// AccountsByID lists the current and the retained accounts in ID order. Such a listing meets each account
+// once, even if it is renamed, removed or revived between pages.
+type AccountsByID struct{ Directory *Service }
+
+// Page returns the accounts that follow an ID in a domain, or in all domains if it is empty. Removed is zero
+// for a current account. A limit of 0 or above MaxPage means MaxPage.
+func (x AccountsByID) Page(domain string, after covey.AccountID, limit int) ([]Retained, error) {
+	s := x.Directory
 	limit = Page{Limit: limit}.limit()
 	domain = s.state.canonicalDomain(domain)
-	list, err := s.state.accountsAfter(domain, after, limit)
+	list, err := x.current(domain, after, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -30,8 +34,9 @@ func AccountsByID(s *Service, domain string, after covey.AccountID, limit int) (
 	return list[:min(limit, len(list))], nil
 }
 
-// accountsAfter returns the current accounts of AccountsByID.
-func (s *State) accountsAfter(domain string, after covey.AccountID, limit int) ([]Retained, error) {
+// current returns the current accounts of a page.
+func (x AccountsByID) current(domain string, after covey.AccountID, limit int) ([]Retained, error) {
+	s := x.Directory.state
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.checkOpen(); err != nil {

@@ -38,7 +38,7 @@ func TestAccountsByID(t *testing.T) {
 	} {
 		var got []string
 		for after := covey.AccountID(0); ; {
-			page, err := directory.AccountsByID(dir, domain, after, 2)
+			page, err := directory.AccountsByID{Directory: dir}.Page(domain, after, 2)
 			must(err)
 			for _, a := range page {
 				if a.Removed.IsZero() == (a.Address.Local == "removed") {

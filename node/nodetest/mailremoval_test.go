@@ -109,7 +109,7 @@ func TestMailSearchPagesThroughEveryAccount(t *testing.T) {
 	}
 
 	found := m.search(recentPhish)
-	ref := found.Matches[0].Ref // of ann
+	ref := found.Matches[len(found.Matches)-1].Ref // of ann, the newest account
 	for name, c := range map[string]struct {
 		r    admin.MailRemoveRequest
 		want covey.Kind

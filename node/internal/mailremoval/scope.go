@@ -135,7 +135,7 @@ func (sc *scope) accountsOf(ctx context.Context, refs []string) ([]account, erro
 func (sc *scope) list(ctx context.Context, after covey.AccountID, limit int) ([]account, error) {
 	var all []directory.Retained
 	for _, domain := range sc.domains {
-		page, err := directory.AccountsByID(sc.dir, domain, after, limit)
+		page, err := directory.AccountsByID{Directory: sc.dir}.Page(domain, after, limit)
 		if err != nil {
 			return nil, err
 		}

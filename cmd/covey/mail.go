@@ -228,6 +228,9 @@ func (c *mailRemoveCmd) print(io stdio, r admin.MailRemoval, shown int) {
 	if r.Removed != shown {
 		count = fmt.Sprintf("%d of %s", r.Removed, count)
 	}
+	if r.Removed != shown && len(r.Problems) > 0 { // a node that has failed cannot say how far it got
+		count = "at least " + count
+	}
 	if c.Permanent {
 		count += " permanently"
 	}
@@ -256,16 +259,25 @@ func (c *mailUndoCmd) Run(ctx context.Context, io stdio) error {
 		Incomplete bool `json:"incomplete"`
 	}
 	var errs []error
+	var empty []string
 	for _, id := range c.IDs {
 		r, err := mailscan.Undo(caller(ctx, c.dataFlags, ops.MailUndo), id)
 		if err != nil || len(r.Problems) > 0 {
 			result.Incomplete = true
 		} else if r.Restored == 0 {
-			err = fmt.Errorf("nothing to restore for %s: the ID is unknown, the removal has already been undone, or its messages have expired", id)
+			empty = append(empty, id)
 		}
 		errs = append(errs, err)
 		result.Restored += r.Restored
 		result.Problems = append(result.Problems, r.Problems...)
+	}
+	if len(empty) > 0 {
+		nothing := fmt.Errorf("nothing to restore for %s: the ID is unknown, the removal has already been undone, or its messages have expired or were purged", strings.Join(empty, ", "))
+		if result.Restored == 0 {
+			errs = append(errs, nothing)
+		} else { // as when an incomplete undo of several IDs is repeated
+			io.warn("%v", nothing)
+		}
 	}
 	failure := errors.Join(errors.Join(errs...), incomplete("undo", result.Problems))
 	if c.JSON {

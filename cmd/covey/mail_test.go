@@ -12,6 +12,7 @@ import (
 
 	core "github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/nodetest"
 	"github.com/covey-mail/covey/storage"
 )
@@ -207,5 +208,17 @@ func TestMailRemoveWithAnUnreachableShard(t *testing.T) {
 	if rest.Removed == 0 || rest.Incomplete {
 		t.Errorf("the repeated removal: %+v", rest)
 	}
-	wantText(t, ok(t, "", slices.Insert(undo, 2, rest.ID)...), "restored 8 messages")
+	got = covey(t, "", slices.Insert(undo, 2, rest.ID, "0123456789ab")...)
+	if got.code != 0 {
+		t.Errorf("undo with an ID that has nothing left: %+v", got)
+	}
+	wantText(t, got.out, "restored 8 messages")
+	wantText(t, got.err, "nothing to restore for 0123456789ab")
+}
+
+func TestInterruptedRemovalDoesNotClaimAnExactCount(t *testing.T) {
+	var out strings.Builder
+	interrupted := admin.MailRemoval{ID: "0123456789ab", Problems: []string{"the removal stopped early"}}
+	new(mailRemoveCmd).print(stdio{out: &out}, interrupted, 5)
+	wantText(t, out.String(), "removed at least 0 of 5 messages", "covey mail undo 0123456789ab")
 }

@@ -64,7 +64,7 @@ func label(field string) string {
 	special := map[string]string{
 		"noPassword": "without a password", "forward": "forwarding", "targets": "delivers to", "at": "time of day", "list_id": "List-Id",
 		"client_id": "client ID", "id": "ID", "untried": "without a test", "remove_second_factor": "turn off two-factor authentication",
-		"removal": "removal ID", "selected": "messages selected", "helo": "HELO", "larger": "larger than",
+		"removal": "removal ID", "selected": "messages selected", "messages": "total", "helo": "HELO", "larger": "larger than",
 	}
 	return cmp.Or(special[field], strings.ReplaceAll(field, "_", " "))
 }

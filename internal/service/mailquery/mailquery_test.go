@@ -124,6 +124,7 @@ var rejected = map[string][]string{
 	"use parentheses":    {"{a AND b}"},
 	"has no meaning":     {"from:me", "to:(a OR ME)"},
 	"Use an age like 2d": {"newer_than:2"},
+	"no wildcards":       {"from:*@example.org", "subject:win*", "from:(a OR *.example)"},
 	"The limit is":       {strings.Repeat("a ", MaxTerms+1), strings.Repeat("a", MaxLength+1)},
 }
 

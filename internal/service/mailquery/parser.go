@@ -148,6 +148,8 @@ func checkValue(name, typed string) error {
 	case name == "message-id" && strings.HasPrefix(typed, "<"): // an ID may contain braces and quotes
 	case strings.ContainsAny(typed, "(){}") || WithoutQuotes(typed) != typed:
 		return SyntaxError(fmt.Sprintf("%q has a stray bracket or quotation mark; to search for it as text, put it in quotes", typed))
+	case name != "message-id" && strings.Contains(typed, "*"):
+		return SyntaxError(fmt.Sprintf("a search has no wildcards, so write from:@example.org for a domain; to search for %q as text, put it in quotes", typed))
 	case name != "":
 	case typed == "OR", typed == "AND":
 		return danglingKeyword(typed)

@@ -24,7 +24,24 @@ func foldPart(text string) string {
 }
 
 // Literal returns the pattern that matches only the given text.
-func Literal(text string) string { return strings.NewReplacer(`\`, `\\`, `*`, `\*`).Replace(text) }
+func Literal(text string) string {
+	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `,`, `\,`).Replace(text)
+}
+
+// Split splits a list of patterns at commas. It keeps an escaped one, as in "a\,b", with its backslash.
+func Split(list string) (values []string) {
+	start := 0
+	for i := 0; i < len(list); i++ {
+		switch list[i] {
+		case '\\':
+			i++
+		case ',':
+			values = append(values, list[start:i])
+			start = i + 1
+		}
+	}
+	return append(values, list[start:])
+}
 
 // A pattern holds the folded text between the wildcards: "*.exe" is {"", ".exe"}.
 type pattern []string
@@ -35,7 +52,7 @@ func parsePattern(value string) pattern {
 	value = strings.TrimSpace(value)
 	for i := 0; i < len(value); i++ {
 		switch rest := value[i:]; {
-		case strings.HasPrefix(rest, `\*`), strings.HasPrefix(rest, `\\`):
+		case strings.HasPrefix(rest, `\*`), strings.HasPrefix(rest, `\,`), strings.HasPrefix(rest, `\\`):
 			i++
 			part = append(part, value[i])
 		case value[i] == '*':

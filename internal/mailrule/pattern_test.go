@@ -45,12 +45,25 @@ func TestPatterns(t *testing.T) {
 		{"＊重要＊", "not 重要 at all", false},
 		{`a\b`, `a\b`, true},
 		{Literal(`a*\*b\`), `a*\*b\`, true},
+		{Literal("a,b"), "a,b", true},
 		{Literal("*@b"), "a@b", false},
 	} {
 		if got := indexMatches([]string{tc.pattern}, tc.text)[0]; got != tc.want {
 			t.Errorf("%q on %q: got %v", tc.pattern, tc.text, got)
 		}
 	}
+}
+
+func FuzzLiteral(f *testing.F) {
+	f.Add(`"x@y,ceo@partner.example,z"@evil.example`)
+	f.Add(`a\,*\`)
+	f.Fuzz(func(t *testing.T, text string) {
+		text = strings.ToValidUTF8(text, "")
+		values := Split(Literal(text) + ",*")
+		if len(values) != 2 || values[0] != Literal(text) || len(parsePattern(values[0])) != 1 {
+			t.Errorf("%q becomes %q", text, values)
+		}
+	})
 }
 
 // FuzzIndex compares the index with a regular expression for each pattern.

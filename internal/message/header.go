@@ -201,9 +201,12 @@ func (p *parser) endField() {
 		n.seen |= 1 << id
 		raw := p.rawField(n, repeated)
 		if id >= typeField {
-			if !repeated {
+			switch {
+			case !repeated:
 				p.contentField(n, id, f.value)
-			} else if id == typeField || id == dispositionField {
+			case id == typeField:
+				p.noteRepeatedType(n, f.value)
+			case id == dispositionField:
 				p.noteUnlisted(f.value)
 			}
 		} else if n.env != nil && !p.partsOnly {

@@ -75,7 +75,7 @@ const (
 	maxField    = 64 << 10 // bytes in one field value
 	maxString   = 4 << 10  // bytes in one stored string
 	maxID       = 998      // bytes in one message ID
-	maxUnlisted = 16 << 10 // bytes of memory in UnlistedNames
+	maxUnlisted = 16 << 10 // bytes of the fields that are searched for UnlistedNames
 	maxBoundary = 2048     // bytes in a boundary; a longer one never matches
 )
 
@@ -116,8 +116,8 @@ type Summary struct {
 
 // UnlistedNames describes the file names that a client might show, but that no Part has.
 type UnlistedNames struct {
-	Names []string // from repeated or malformed fields; at most maxUnlisted bytes
-	Lost  bool     // a limit may have hidden a part or a name
+	Names []string // from repeated or malformed fields
+	Lost  bool     // a limit or a contradiction may have hidden a part or a name
 }
 
 // HeaderSize returns the size of the header, including the empty line that ends it.

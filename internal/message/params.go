@@ -49,22 +49,29 @@ func (p *Param) text() string {
 }
 
 // noteUnlisted records the file names in a field that is otherwise ignored. It uses a parser of its own, so
-// that the stored Summary does not depend on that field.
-func (p *parser) noteUnlisted(value []byte) {
-	const stringOverhead = 16
+// that the stored Summary does not depend on that field. It returns the field's parameters.
+func (p *parser) noteUnlisted(value []byte) []Param {
+	const fieldOverhead = 16
 	unlisted := &p.summary.Unlisted
-	if unlisted.Lost {
-		return
+	p.unlistedSize += len(value) + fieldOverhead
+	if unlisted.Lost || p.unlistedSize > maxUnlisted {
+		unlisted.Lost = true
+		return nil
 	}
 	scratch := parser{summary: new(Summary), textBudget: MaxText}
 	part := Part{Params: scratch.params(&lexer{s: append([]byte(";"), value...)})} // the type may be missing
 	unlisted.Lost = scratch.summary.Unlisted.Lost
-	for _, name := range part.FileNames() {
-		if p.unlistedSize += len(name) + stringOverhead; p.unlistedSize > maxUnlisted {
-			unlisted.Lost = true
-			return
-		}
-		unlisted.Names = append(unlisted.Names, name)
+	unlisted.Names = append(unlisted.Names, part.FileNames()...)
+	return part.Params
+}
+
+// noteRepeatedType notes a second Content-Type. A client that prefers it to the first may find other parts.
+func (p *parser) noteRepeatedType(n *node, value []byte) {
+	boundary := strings.TrimRight(param(p.noteUnlisted(value), "boundary"), " \t")
+	otherParts := boundary != "" && boundary != n.boundaryParam
+	isMessage := bytes.HasPrefix(bytes.ToLower(bytes.TrimSpace(value)), []byte("message/"))
+	if otherParts || isMessage && !strings.HasPrefix(n.part.Media, "message/") {
+		p.summary.Unlisted.Lost = true
 	}
 }
 
@@ -125,8 +132,10 @@ func (p *parser) params(l *lexer) []Param {
 			value = value[:limit]
 			p.truncate(leadsToName(string(name)))
 		}
-		if !slices.ContainsFunc(ps, func(q Param) bool { return q.Name == string(name) }) {
+		if i := slices.IndexFunc(ps, func(q Param) bool { return q.Name == string(name) }); i < 0 {
 			ps = append(ps, Param{Name: intern(name), Value: intern(cleanField(value))})
+		} else if leadsToName(ps[i].Name) && ps[i].Value != string(cleanField(value)) { // a client may prefer this one
+			p.summary.Unlisted.Lost = true
 		}
 		segments = segments || bytes.IndexByte(name, '*') > 0
 	}

@@ -65,7 +65,7 @@ type parser struct {
 	partsOnly    bool // keep no envelopes; see parseStructure
 	textBudget   int  // remaining budget for strings, in bytes
 	numberBudget int  // remaining budget for the parts' encoded offsets and sizes, in bytes
-	unlistedSize int  // memory of Summary.Unlisted, in bytes
+	unlistedSize int  // bytes counted toward maxUnlisted
 	parts        int
 	addresses    int
 	preview      preview

@@ -162,6 +162,7 @@ func TestMailRemovalWithLateMessageMoveAndElection(t *testing.T) {
 	move(users[1])
 
 	leader.Kill()
+	c.Settle()
 	removal := m.remove(found)
 	if removal.Removed != len(users)-1 || len(removal.Problems) != 1 || !strings.HasPrefix(removal.Problems[0], users[1]+": a message has been moved") {
 		t.Fatalf("removal: %+v", removal)

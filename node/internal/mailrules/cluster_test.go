@@ -40,10 +40,10 @@ func TestRulesInACluster(t *testing.T) {
 	}
 	expect := func(matches int64, incomplete bool) {
 		t.Helper()
-		list := nodetest.MustRun(t, nodes[0], ops.RuleList, admin.Empty{})
-		if len(list.Rules) != 2 || list.Rules[0].Matches != matches || list.Incomplete != incomplete {
-			t.Errorf("got %.20v, want %d matches and incomplete = %v", list.Rules[0], matches, incomplete)
-		}
+		c.WaitFor(fmt.Sprintf("the list has %d matches, with incomplete = %v", matches, incomplete), func() bool {
+			list := nodetest.MustRun(t, nodes[0], ops.RuleList, admin.Empty{})
+			return len(list.Rules) == 2 && list.Rules[0].Matches == matches && list.Incomplete == incomplete
+		})
 	}
 	expect(3, false)
 	nodes[2].Kill()

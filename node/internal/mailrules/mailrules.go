@@ -58,7 +58,7 @@ func Parse(in admin.Rule) (mailrule.Rule, error) {
 	for _, list := range r.Lists() {
 		var trimmed []string
 		for _, value := range *list {
-			parts := strings.Split(value, ",")
+			parts := mailrule.Split(value)
 			if list == &r.Headers { // a comma is common in a subject
 				parts = []string{value}
 			}

@@ -12,7 +12,6 @@ import (
 	"github.com/covey-mail/covey/internal/ctxtime"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/storage"
-	"github.com/covey-mail/covey/transfer"
 )
 
 const (
@@ -136,28 +135,15 @@ func (c *replicator) verifyRetained(ctx context.Context) error {
 		return nil
 	}
 	defer c.advanced()
-	copied, err := c.countRetained(ctx, c.destination())
-	if err != nil || copied >= c.deleted {
+	copied, err := c.cfg.Mail.RetainedTotal(ctx, c.destination())
+	if err != nil || copied.Messages >= c.deleted {
 		return err
 	}
-	original, err := c.countRetained(ctx, c.source()) // some may have expired since
-	if copied < original {
-		return covey.Errorf(covey.Conflict, "the copy has %d deleted messages, but the original has %d", copied, original)
+	original, err := c.cfg.Mail.RetainedTotal(ctx, c.source()) // some may have expired since
+	if copied.Messages < original.Messages {
+		return covey.Errorf(covey.Conflict, "the copy has %d deleted messages, but the original has %d", copied.Messages, original.Messages)
 	}
 	return err
-}
-
-// countRetained counts the messages that the user has deleted, and those that an administrator has removed.
-func (c *replicator) countRetained(ctx context.Context, a transfer.Account) (int64, error) {
-	total, err := c.cfg.Mail.RetainedTotal(ctx, a)
-	if err != nil {
-		return 0, err
-	}
-	err = c.cfg.Mail.EachRetained(ctx, a, storage.RetainedFilter{Removed: true}, func(list []storage.Retained) error {
-		total.Messages += int64(len(list))
-		return nil
-	})
-	return total.Messages, err
 }
 
 func (c *replicator) setTotals(source storage.MoveSource) {

@@ -81,7 +81,7 @@ func TestNodePostmasterMustReceiveMail(t *testing.T) {
 	l.setNodePostmaster("")
 	l.barePostmasterIs(alice)
 
-	old := withPeople(t, Level-1)
+	old := withPeople(t, LevelHosting-1)
 	if err := (NodePostmaster{old.Service}).Set(t.Context(), "bob@a.example"); covey.KindOf(err) != covey.Unavailable {
 		t.Errorf("during an upgrade: %v", err)
 	}

@@ -133,7 +133,7 @@ func TestJoinedCustomerCannotChangeOthersTargets(t *testing.T) {
 		"with a plan":       {Level, [][2]string{{option.MaxAccounts, "10"}}, true},
 		"activated":         {Level, [][2]string{{option.Pending, option.On}, {option.Pending, ""}}, true},
 		"no customer":       {Level, nil, false},
-		"during an upgrade": {Level - 1, nil, false},
+		"during an upgrade": {LevelHosting - 1, nil, false},
 	} {
 		l := withPeople(t, c.level)
 		l.edit(CreateAlias, "board", zoe, max)
@@ -157,7 +157,7 @@ func TestJoinedCustomerCannotChangeOthersTargets(t *testing.T) {
 // Earlier versions bind a target at the next edit, and replicas must agree with them.
 func TestJoinedTargetIsBoundDuringAnUpgrade(t *testing.T) {
 	const zoe = "zoe@c.example"
-	l := withPeople(t, Level-1)
+	l := withPeople(t, LevelHosting-1)
 	l.edit(CreateAlias, "board", "bob", zoe)
 	l.forward("alice", zoe)
 	l.must(AddDomain{"c.example", testTime})

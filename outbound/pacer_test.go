@@ -364,7 +364,7 @@ func TestRateRecoversWithoutMail(t *testing.T) {
 		p := in.addProvider("mx.example.net", 1)
 		p.setReply(replyTo("MAIL", sesRate, bulk))
 		in.newsletter(bulk, p, 1)
-		<-time.After(45 * time.Minute) // three attempts
+		<-time.After(39 * time.Minute) // three attempts; with jitter, the fourth can come after 40 minutes
 		in.newsletter(ann, p, 20)
 		in.within(10*time.Second, "other mail arrives", func() bool { return p.count() == 20 })
 	})

@@ -147,6 +147,8 @@ func TestMessageConditions(t *testing.T) {
 		{exe, "Content-Type: text/plain\n" + attached("Content-Type: a/b; name=a.exe"), true},
 		{exe, "Content-Type: multipart/mixed; boundary=b\n" + attached("Content-Type: a/b"), false},
 		{exe, "Content-Type: text/plain\nContent-Type: Message/RFC822\n\nContent-Type: a/b; name=a.js\n\n", true},
+		{exe, "Content-Type: text/plain; boundary=b\n" + attached("Content-Type: a/b; name=a.exe"), true},
+		{exe, "Content-Type: message/partial\nContent-Type: message/rfc822\n\nContent-Type: a/b; name=a.js\n\n", true},
 		{exe, "Content-Type: text/plain\nContent-Type: text/html\n\n", false},
 		{exe, strings.Repeat("Content-Type: a/b; c*0=d\n", 1000) + "\n", true},
 		{Conditions{Attachments: list("*")}, attached("Content-Type: text/html"), false},

@@ -68,9 +68,10 @@ func (p *parser) noteUnlisted(value []byte) []Param {
 // noteRepeatedType notes a second Content-Type. A client that prefers it to the first may find other parts.
 func (p *parser) noteRepeatedType(n *node, value []byte) {
 	boundary := strings.TrimRight(param(p.noteUnlisted(value), "boundary"), " \t")
-	otherParts := boundary != "" && boundary != n.boundaryParam
-	isMessage := bytes.HasPrefix(bytes.ToLower(bytes.TrimSpace(value)), []byte("message/"))
-	if otherParts || isMessage && !strings.HasPrefix(n.part.Media, "message/") {
+	otherParts := boundary != "" && (boundary != n.boundaryParam || !isMultipart(n.part.Media))
+	lower := bytes.ToLower(value)
+	attachesMessage := bytes.Contains(lower, []byte("message/rfc822")) || bytes.Contains(lower, []byte("message/global"))
+	if otherParts || attachesMessage && !isMessage(n.part.Media) {
 		p.summary.Unlisted.Lost = true
 	}
 }

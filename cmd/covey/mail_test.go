@@ -11,6 +11,7 @@ import (
 	"time"
 
 	core "github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/nodetest"
@@ -170,6 +171,25 @@ func TestMailSearchEscapesTheSendersText(t *testing.T) {
 	}
 }
 
+// nodeWithSomeUsers returns a node, other than the first, that leads the shards of some users but not of all.
+func nodeWithSomeUsers(t *testing.T, c *nodetest.Cluster) (found *nodetest.Node) {
+	c.WaitFor("the users are spread over the nodes", func() bool {
+		led := make(map[string]int)
+		for _, user := range nodetest.Users() {
+			if u, err := nodetest.Run(t.Context(), c.Nodes()[0], ops.UserShow, admin.Name{Name: user}); err == nil {
+				led[u.Leader]++
+			}
+		}
+		for _, n := range c.Nodes()[1:] {
+			if count := led[n.Name()]; count > 0 && count < len(nodetest.Users()) {
+				found = n
+			}
+		}
+		return found != nil
+	})
+	return found
+}
+
 func TestMailRemoveWithAnUnreachableShard(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Started(t, 3, nodetest.Options{Replicas: 1})
@@ -179,8 +199,13 @@ func TestMailRemoveWithAnUnreachableShard(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	down := c.Nodes()[2]
+	c.WaitFor("the mail is delivered", func() bool { return nodetest.MustRun(t, first, ops.QueueList, admin.QueueRequest{}).Total == 0 })
+	down := nodeWithSomeUsers(t, c)
 	down.Kill()
+	c.WaitFor("the directory has a leader", func() bool {
+		_, err := nodetest.Run(t.Context(), first, ops.MailSearch, admin.MailSearchRequest{MailQuery: admin.MailQuery{Query: "phish", All: true}})
+		return err == nil
+	})
 
 	data := first.Config.Node.Data
 	args := []string{"mail", "remove", "subject:phish", "--all", "--yes", "--data", data}

@@ -106,7 +106,7 @@ func (r *adminRace) changeRules() {
 	r.round()
 }
 
-// removeMail runs removals and undos in one mailbox at once.
+// removeMail runs removals and undos in one mailbox concurrently.
 func (r *adminRace) removeMail() {
 	t, first := r.t, r.nodes[0]
 	for _, subject := range sixNames("phish%d") {

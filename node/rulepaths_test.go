@@ -52,7 +52,7 @@ const (
 type rulePath struct {
 	name string
 
-	// send sends a message that contains the token, and returns what its sender is told about a failure.
+	// send sends a message that contains the token, and returns the error that its sender sees, if any.
 	// The rules have seen the message when it returns.
 	send func(token string, spam bool) string
 
@@ -182,7 +182,7 @@ func (r ruleRig) automaticPaths() []rulePath {
 // A ruleCell is one message of TestRulesOnEveryPath.
 type ruleCell struct {
 	what, token string
-	failure     string // what the sender was told
+	failure     string // the error that the sender saw
 	want        ruleFate
 	rule        string // the name of the rule under test
 	matches     bool

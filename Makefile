@@ -24,6 +24,12 @@ PACKAGES ?= ./...
 test-times:
 	.ci/test-times $(PACKAGES)
 
+# Runs each test that was added or changed since the commit SINCE 20 times, while the machine is busy.
+SINCE ?= $(RELEASED)
+.PHONY: repeat
+repeat:
+	go run ./test/repeat -since '$(SINCE)' $(REPEAT)
+
 # Only the race detector needs cgo. -race also turns on pointer checks, which are very slow
 # in SQLite (C translated to Go), so they are off there. Do not add -race=false for it: the
 # linker may then pick its uninstrumented copy of sync.Map, which causes false reports.

@@ -38,8 +38,9 @@ var pageIncludes = map[string][]string{
 	"pages/event-ask.html":  {"pages/event.html"},
 	"pages/event-edit.html": {"pages/event.html"},
 
-	"pages/message.html": {"pages/list.html"},
-	"pages/print.html":   {"pages/list.html", "pages/message.html"},
+	"pages/list.html":    {"pages/row.html", "pages/results.html"},
+	"pages/message.html": {"pages/row.html", "pages/results.html", "pages/list.html"},
+	"pages/print.html":   {"pages/row.html", "pages/results.html", "pages/list.html", "pages/message.html"},
 }
 
 // A renderer executes the page templates for one time zone and language. It is safe for concurrent use.

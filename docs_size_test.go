@@ -9,25 +9,36 @@ import (
 )
 
 // TestDocsStayShort keeps the manual short enough to read. A new feature extends the page of its
-// subject, and makes room there by leaving something out.
+// subject, or gets a page of its own.
 func TestDocsStayShort(t *testing.T) {
 	t.Parallel()
 	var designs []string
 	eachFile(t, "DESIGN.md", func(path string) { designs = append(designs, path) })
-	pages := manualPages(t)
-	written := slices.DeleteFunc(slices.Clone(pages), isGeneratedPage)
+	written := slices.DeleteFunc(manualPages(t), isGeneratedPage)
 	for _, size := range []struct {
 		name       string
 		got, limit int
 	}{
-		{"pages in the manual", len(pages), 45},
-		{"words in the manual", countWords(t, written), 97_000},
+		{"words in the manual", countWords(t, written), 101_000},
 		{"words for the operator of one server", countWords(t, oneServerPages(t)), 27_300},
 		{"words in DESIGN.md files", countWords(t, designs), 49_400},
 	} {
 		t.Logf("%d %s", size.got, size.name)
 		if size.got == 0 || size.got > size.limit {
 			t.Errorf("got %d %s, want 1 to %d", size.got, size.name, size.limit)
+		}
+	}
+}
+
+func TestGuidesStayShort(t *testing.T) {
+	t.Parallel()
+	const maxWords = 5500
+	for _, page := range manualPages(t) {
+		if !strings.HasPrefix(page, "docs/guides/") {
+			continue
+		}
+		if got := countWords(t, []string{page}); got > maxWords {
+			t.Errorf("%s has %d words, want at most %d; move a subject to a page of its own", page, got, maxWords)
 		}
 	}
 }

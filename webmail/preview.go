@@ -12,11 +12,12 @@ import (
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/webmail/display"
+	"github.com/covey-mail/covey/webmail/internal/clutter"
 )
 
 const (
 	maxCachedPreviews = 16384           // about 300 bytes each
-	previewTimeout    = 3 * time.Second // for reading all previews of a request; the rest keep their quotes
+	previewTimeout    = 3 * time.Second // for reading all previews of a request; the rest keep their stored ones
 )
 
 // A previewKey identifies the content of a message. The zero value stands for a message whose stored
@@ -30,15 +31,22 @@ type previewKey struct {
 	declinedUID bool // the cache has the result of folderView.declinedUID instead of the preview
 }
 
-// previewKeyOf returns the key of a message whose stored preview may include quoted text.
+// previewKeyOf returns the key of a message whose stored preview may be poor.
 func previewKeyOf(m *storage.Message, sum *message.Summary) previewKey {
-	if sum.Root == nil || !display.MayQuote(sum) {
+	if sum.Root == nil || !mayHavePoorPreview(sum) {
 		return previewKey{}
 	}
 	return previewKey{body: m.Body, size: m.Size, arrived: m.Date.Unix()}
 }
 
-// A previewCache holds previews without quoted text. The zero value is ready to use, and it is safe
+// mayHavePoorPreview reports whether the stored preview may have quoted text or clutter, or may not come from
+// the part that is shown. It is taken from the first text part, and nothing in a summary says whether the
+// HTML version has the same words.
+func mayHavePoorPreview(sum *message.Summary) bool {
+	return display.MayQuote(sum) || display.Choose(sum, display.Want{}).HTML || clutter.In(sum.Preview)
+}
+
+// A previewCache holds corrected previews. The zero value is ready to use, and it is safe
 // for concurrent use.
 type previewCache struct {
 	mu       sync.Mutex // guards previews
@@ -63,9 +71,9 @@ func (c *previewCache) store(key previewKey, text string) {
 	c.previews.Store(key, text)
 }
 
-// withoutQuote returns a message's preview without quoted text. The stored preview is a single line in
-// which a quote cannot be recognized reliably, so this reads the start of the message. If that fails,
-// it returns the stored preview.
+// withoutQuote returns a message's preview without quoted text and clutter. The stored preview is a single
+// line in which a quote cannot be recognized reliably, so this reads the start of the part that is shown. If
+// that fails, it returns the stored preview.
 func (s *folderView) withoutQuote(at storage.Located, key previewKey, stored string) string {
 	if key == (previewKey{}) {
 		return stored
@@ -116,5 +124,5 @@ func (s *folderView) readPreview(ctx context.Context, at storage.Located) (strin
 	if err != nil {
 		return "", err
 	}
-	return display.Preview(display.Choose(sum, display.Want{Text: true}), s.view.Source(ctx, &msg))
+	return display.Preview(display.Choose(sum, display.Want{}), s.view.Source(ctx, &msg))
 }

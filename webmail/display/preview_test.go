@@ -1,6 +1,7 @@
 package display
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -51,7 +52,38 @@ func TestPreviewStopsAtQuote(t *testing.T) {
 	}
 }
 
-// If this fails after a catalog has changed, the patterns in preview.go lack one of its words.
+var clutteredPreviews = []struct{ name, media, body, want string }{
+	{"rules and URLs", "plain", "Garden Shop\n===========\nhttps://shop.example/a\n\nYour parcel is here.\n", "Garden Shop Your parcel is here."},
+	{"wrapped notice", "plain", "If this email is not displayed\ncorrectly, go to\nhttps://shop.example/a\n\nTulips are in.\n", "Tulips are in."},
+	{"only a URL", "plain", "https://shop.example/a\n", "https://shop.example/a"},
+	{"only an emoji", "plain", "👍\n", "👍"},
+	{"opening line", "html", `<div style="display:none">Half price&zwnj;&nbsp;&#847; &#10240; &shy;</div><p>Tulips are in.</p>`, "Half price Tulips are in."},
+	{"repeated opening line", "html", `<div style="display:none">Half price</div><h1>Half price</h1><p>Tulips are in.</p>`, "Half price Tulips are in."},
+	{"layout for phones", "html", `<p>Tulips are in.</p><div style="DISPLAY: none"><div>Menu</div>Close</div><p>Roses too.</p>`, "Tulips are in. Roses too."},
+	{"notice in the next cell", "html", `<table><tr><td>Half price<td>Can't see this email? <a href="https://shop.example/">Click here</a></table>`, "Half price"},
+	{"link in an unknown language", "html", `<p><a href="https://shop.example/">Avaa selaimessa</a></p><p>Tulppaanit ovat täällä.</p>`, "Tulppaanit ovat täällä."},
+	{"menu", "html", `<a href="https://shop.example/1">Bulbs</a> | <a href="https://shop.example/2">Garden tools</a> | <a href="https://shop.example/3">Gift vouchers</a><p>Tulips are in.`, "Tulips are in."},
+	{"headline", "html", `<h1><a href="https://shop.example/">The tulips have arrived from Holland</a></h1><p>Order <a href="https://shop.example/">now</a>`, "The tulips have arrived from Holland Order now"},
+	{"long style sheet", "html", "<style>" + strings.Repeat("p { margin: 0 }\n", previewHTML/10) + "</style><p>Tulips are in.", "Tulips are in."},
+}
+
+func TestPreviewLeavesOutClutter(t *testing.T) {
+	for _, tt := range clutteredPreviews {
+		m := parse(t, "Content-Type: text/"+tt.media+"; charset=utf-8\n\n"+tt.body)
+		if got, err := Preview(Choose(m.sum, Want{}), m.src); err != nil || got != tt.want {
+			t.Errorf("%s: got %q, %v; want %q", tt.name, got, err, tt.want)
+		}
+	}
+}
+
+func TestPreviewOfAReplyKeepsLinksAndAdvice(t *testing.T) {
+	m := parse(t, "In-Reply-To: <1@example.org>\nContent-Type: text/html\n\n"+`<p><a href="https://docs.example/1">Budget</a><p>Open it in your browser.<p>Ann`)
+	if got, err := Preview(Choose(m.sum, Want{}), m.src); err != nil || got != "Budget Open it in your browser. Ann" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+// If this fails after a catalog has changed, the patterns in introduction.go lack one of its words.
 func TestPreviewStopsAtTranslatedQuote(t *testing.T) {
 	for _, lang := range i18n.All() {
 		for _, date := range []string{"", "Date: Mon, 3 May 2027 10:00:00 +0000\n"} {
@@ -73,7 +105,7 @@ func TestPreviewStopsAtTranslatedQuote(t *testing.T) {
 }
 
 func FuzzPreview(f *testing.F) {
-	for _, tt := range quotedPreviews {
+	for _, tt := range slices.Concat(quotedPreviews, clutteredPreviews) {
 		f.Add(tt.media, tt.body)
 	}
 	f.Fuzz(func(t *testing.T, media, body string) {

@@ -2,12 +2,15 @@ package webmail
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/i18n"
+	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -42,9 +45,31 @@ type arrival struct {
 	URL     string `json:"url"`
 }
 
-func arrivalOf(lang *i18n.Language, m *storage.Message, box *storage.Mailbox) arrival {
-	r := rowOf(lang, m, box)
-	return arrival{decimal(m.Body), cmp.Or(r.Names, lang.T("(no name)")), cmp.Or(r.Subject, lang.T("(no subject)")), r.URL}
+// arrivalsOf describes messages of the Inbox, which must have their summaries and prefixes.
+func arrivalsOf(ctx context.Context, lang *i18n.Language, senders *senderCheck, view *mailbox.View, messages []storage.Message) []arrival {
+	box := view.Mailbox()
+	list := make([]arrival, len(messages))
+	for i := range messages {
+		m := &messages[i]
+		r := rowOf(lang, m, &box)
+		from := cmp.Or(r.Names, lang.T("(no name)"))
+		if r.head != nil && senders.isSuspicious(ctx, m, r.head.From, func() bool { return hasListHeader(ctx, view, m) }) {
+			from = lang.T("Suspicious sender: {address}", cmp.Or(bareAddress(r.head.From), lang.T("(no name)")))
+		}
+		list[i] = arrival{decimal(m.Body), from, cmp.Or(r.Subject, lang.T("(no subject)")), r.URL}
+	}
+	return list
+}
+
+// hasListHeader is like isListPost. It reports false if the message cannot be read.
+func hasListHeader(ctx context.Context, view *mailbox.View, m *storage.Message) bool {
+	sum, err := message.Decode(m.Summary)
+	if err != nil {
+		return false
+	}
+	o := openMessage{msg: *m, sum: sum, src: view.Source(ctx, m)}
+	header, err := o.header()
+	return err == nil && isListPost(header)
 }
 
 // listArrivals reports the unread messages that have arrived in the Inbox since the cursor in the
@@ -67,7 +92,7 @@ func (v listHandler) listArrivals() error {
 	}
 	defer view.Close()
 	box := view.Mailbox()
-	out := arrivals{Cursor: arrivalCursor{box.ID, view.LastUID(), v.s.cfg.Now().Unix()}, Messages: []arrival{}}
+	out := arrivals{Cursor: arrivalCursor{box.ID, view.LastUID(), v.s.cfg.Now().Unix()}}
 	if v.r.FormValue("box") != decimal(box.ID) { // the Inbox has been created or replaced since
 		after = 0
 	}
@@ -88,13 +113,15 @@ func (v listHandler) listArrivals() error {
 		}
 	}
 	out.Count = len(found)
+	var newest []storage.Message
 	err = view.Summaries(v.r.Context(), found[max(0, len(found)-maxArrivals):], func(_ storage.Located, m *storage.Message) error {
-		out.Messages = append(out.Messages, arrivalOf(v.lang, m, &box))
+		newest = append(newest, *m)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+	out.Messages = arrivalsOf(v.r.Context(), v.lang, senderCheckOf(v.request), view, newest)
 	v.writeJSON(http.StatusOK, out)
 	return nil
 }

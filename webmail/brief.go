@@ -22,8 +22,12 @@ type brief struct {
 	quote            previewKey
 	hasFiles         bool
 	hasEvent         bool
-	isAnswer         bool // a response to an invitation, or a proposal of another time
-	staysOpen        bool // expanded even if it has been read
+	isAnswer         bool   // a response to an invitation, or a proposal of another time
+	staysOpen        bool   // expanded even if it has been read
+	isSuspicious     bool   // see row.Suspicious; set by rowAuthors
+	listName         string // see listNameOf
+	report           reportKind
+	reportedSubject  string // set for a report
 }
 
 // briefOf returns the brief of a message, or nil if its summary is corrupt.
@@ -32,6 +36,10 @@ func briefOf(at storage.Located, m *storage.Message) *brief {
 	if err != nil {
 		return nil
 	}
+	return newBrief(at, m, sum)
+}
+
+func newBrief(at storage.Located, m *storage.Message, sum *message.Summary) *brief {
 	h := &sum.Header
 	b := &brief{msg: *m, hasFiles: briefHasFiles(sum), quote: previewKeyOf(m, sum)}
 	b.Member = storage.Member{Located: at, Flags: m.Flags.System}
@@ -39,6 +47,10 @@ func briefOf(at storage.Located, m *storage.Message) *brief {
 	b.subject, b.preview = subjectAndPreview(sum)
 	if sum.Root != nil {
 		b.setEvent(imip.Find(sum.Root))
+	}
+	b.listName = listNameOf(h)
+	if b.report = reportKindOf(sum); b.report != noReport {
+		b.reportedSubject = reportedSubject(sum)
 	}
 	b.msg.Summary = nil
 	if len(h.From) > 0 {

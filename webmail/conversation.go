@@ -3,7 +3,6 @@ package webmail
 import (
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/mailbox"
@@ -20,6 +19,8 @@ type folderView struct {
 	view *mailbox.View
 	list *conversation.List
 	box  storage.Mailbox
+
+	senders *senderCheck
 }
 
 // newFolderView returns a folderView that follows the user's conversation view setting.
@@ -31,7 +32,7 @@ func newFolderView(v *request, view *mailbox.View) (*folderView, error) {
 	list, err := conversation.Open(v.r.Context(), view, conversation.Options{
 		Account: v.mail, Folders: all, Cache: &v.s.orderCache, Flat: !v.preferences().Conversations, OmitPrefix: true,
 	})
-	return &folderView{v: v, view: view, list: list, box: view.Mailbox()}, err
+	return &folderView{v: v, view: view, list: list, box: view.Mailbox(), senders: senderCheckOf(v)}, err
 }
 
 // rows builds one list row per conversation. Each conversation is given by its head, the message
@@ -68,90 +69,36 @@ func (s *folderView) rows(heads []storage.Message, params ...string) ([]row, err
 		}
 		r.Preview = s.withoutQuote(locations[i], r.quote, r.Preview)
 		r.UIDs, r.Unread, r.Flagged = t.UIDs, t.Unread, t.Flagged
-		if list := conversation.Deduplicate(s.list, rowMembers(t), briefs); len(list) > 1 {
-			r.Count, r.More = len(t.Members)-len(rowMembers(t))+len(list), t.Truncated
-			if slices.ContainsFunc(list, s.namesOtherAuthor) { // if the user is the only author, keep showing the recipients
-				r.Names = s.participants(list)
-			}
-			if first := briefs[t.Members[0].Located]; first != nil {
-				r.Subject = s.subjectOf(first, list)
-			}
-			r.Files = slices.ContainsFunc(list, func(b *brief) bool { return b.hasFiles })
-			if err := s.showRefusal(&r, t, list); err != nil {
-				return nil, err
-			}
+		if err := s.describe(&r, t, briefs); err != nil {
+			return nil, err
 		}
 		rows = append(rows, r)
 	}
 	return rows, nil
 }
 
-// subjectOf returns a conversation's first subject, which has no "Re:". For a meeting it returns that of the
-// latest update or answer, because "Accepted" must not stand for a later refusal.
-func (s *folderView) subjectOf(first *brief, list []*brief) string {
-	if !first.hasEvent {
-		return first.subject
-	}
-	for _, b := range slices.Backward(list) {
-		ownAnswer := b.isAnswer && !first.isAnswer && s.isFromUserOrAlias(b) // an organizer has only answers
-		if b.hasEvent && !s.isFromUser(b) && !ownAnswer {
-			return b.subject
+// describe turns the row of a conversation's head into that of the conversation.
+func (s *folderView) describe(r *row, t *conversation.Thread, briefs map[storage.Located]*brief) error {
+	list := conversation.Deduplicate(s.list, rowMembers(t), briefs)
+	if len(list) < 2 {
+		if r.head != nil {
+			rowAuthors{s}.show(r, []*brief{r.head})
+			r.Subject = s.subjectOf(r.head, []*brief{r.head})
 		}
+		return nil
 	}
-	return first.subject
+	r.Count, r.More = len(t.Members)-len(rowMembers(t))+len(list), t.Truncated
+	rowAuthors{s}.show(r, list)
+	if first := briefs[t.Members[0].Located]; first != nil {
+		r.Subject = s.subjectOf(first, list)
+	}
+	r.Files = slices.ContainsFunc(list, func(b *brief) bool { return b.hasFiles })
+	return s.showRefusal(r, t, list)
 }
 
 // rowMembers returns the messages that a conversation's row is built from.
 func rowMembers(t *conversation.Thread) []storage.Member {
 	return t.Members[max(0, len(t.Members)-maxRowMessages):]
-}
-
-// participants lists the authors of a conversation in order of first appearance.
-func (s *folderView) participants(list []*brief) string {
-	var names []string
-	for _, b := range list {
-		name := s.authorName(b)
-		if name != "" && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	if len(names) < 2 {
-		return strings.Join(names, "")
-	}
-	for i := range names {
-		names[i] = shortName(names[i])
-	}
-	if len(names) > maxRowNames { // keep the first and the most recent
-		names = append([]string{names[0], "…"}, names[len(names)-maxRowNames+1:]...)
-	}
-	return strings.ReplaceAll(strings.Join(names, ", "), ", …, ", " … ")
-}
-
-// namesOtherAuthor reports whether authorName shows something other than the user for a message.
-func (s *folderView) namesOtherAuthor(b *brief) bool {
-	return s.use(b.Mailbox) == storage.Drafts || !s.isFromUser(b) && s.authorName(b) != ""
-}
-
-// authorName returns the name shown for a message's author in a conversation.
-func (s *folderView) authorName(b *brief) string {
-	switch {
-	case s.use(b.Mailbox) == storage.Drafts:
-		return s.v.lang.T("Draft")
-	case s.isFromUser(b):
-		return s.v.lang.T("sender::me")
-	case len(b.From) == 0:
-		return ""
-	}
-	return displayName(&b.From[0])
-}
-
-// shortName returns the first name if name looks like "First Last", and otherwise the whole name.
-func shortName(name string) string {
-	first, last, _ := strings.Cut(name, " ")
-	if last == "" || strings.Contains(last, " ") || strings.ContainsAny(first, ",.@") || utf8.RuneCountInString(first) < 3 {
-		return name
-	}
-	return first
 }
 
 // use returns a folder's special use, such as Sent, which may be guessed from its name.

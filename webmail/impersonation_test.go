@@ -7,9 +7,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/internal/fixedtext"
+	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -26,6 +28,69 @@ func (s *site) addNamed(address, name string) {
 	a := directorytest.Add(s.t, s.cfg.Directory, address, "")
 	if err := s.cfg.Directory.SetInfo(s.t.Context(), a.Address, directory.Field{Key: directory.InfoName, Value: name}); err != nil {
 		s.t.Fatal(err)
+	}
+}
+
+const suspiciousMark = "Suspicious sender"
+
+// checkMarks checks whether the row and the notification of the newest message in the Inbox warn about its sender.
+func (s *site) checkMarks(uid covey.UID, want bool) {
+	s.t.Helper()
+	page := s.shows("/")
+	_, row, _ := strings.Cut(page, `<span class="who">`)
+	row, _, _ = strings.Cut(row, "</li>")
+	if row == "" || strings.Contains(row, suspiciousMark) != want {
+		s.t.Errorf("message %d: want a mark: %v, in the row %s", uid, want, row)
+	}
+	s.do("/act", url.Values{"folder": {"INBOX"}, "uid": {decimal(uid)}, "do": {"unread"}})
+	news := s.shows(fmt.Sprintf("/arrivals?box=%d&after=%d&since=1", s.inboxID(), uid-1))
+	if !strings.Contains(news, `"from"`) || strings.Contains(news, suspiciousMark) != want {
+		s.t.Errorf("message %d: want a mark: %v, in the notification %s", uid, want, news)
+	}
+}
+
+func (s *site) inboxID() covey.MailboxID {
+	s.t.Helper()
+	view, err := s.account().Open(s.t.Context(), storage.Inbox)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer view.Close()
+	return view.Mailbox().ID
+}
+
+func TestImpersonatorIsShownByAddress(t *testing.T) {
+	s, _ := subscribedSite(t)
+	s.addNamed("bob@example.org", "Bob Office")
+	s.receive("", "From: Bob Office <bob@example.org>\nSubject: Lunch\nMessage-ID: <1@example.org>\n\nAt noon?\n")
+	s.shows("/", ">Bob Office<", "-"+suspiciousMark)
+	s.receive(authenticated, "From: Bob Office <bob.office@mail.example>\nSubject: Re: Lunch\nIn-Reply-To: <1@example.org>\n\nBring gift cards.\n")
+	s.shows("/", ">Bob, bob.office@mail.example<", suspiciousMark)
+	s.receive(localMark+unauthenticated, "From: Alice <alice@example.org>\nSubject: Your account\n\nPay now.\n")
+	s.shows("/", ">alice@example.org<")
+
+	d := s.pushDevice()
+	d.Details = true
+	for i, want := range []string{"Bob Office", "Suspicious sender: bob.office@mail.example", "Suspicious sender: alice@example.org"} {
+		if n, err := s.composeFor(d, covey.UID(i+1)); err != nil || n == nil || n.Title != want {
+			t.Errorf("got %+v, %v; want the title %q", n, err, want)
+		}
+	}
+}
+
+func TestSenderIsCheckedWithoutReadingTheMessage(t *testing.T) {
+	s := newSite(t)
+	s.addNamed("bob@example.org", "Bob Office")
+	c := &senderCheck{s: s.Server, mail: s.account(), domain: "example.org", colleagues: true}
+	for name, want := range map[string]bool{"Bob Office": true, "Pat Doe": false, "Pat Doe via Growers": false} {
+		m := storage.Message{Prefix: []byte(authenticated)}
+		got := c.isSuspicious(t.Context(), &m, []message.Address{{Name: name, Mailbox: "x", Host: "mail.example"}}, func() bool {
+			t.Errorf("%s: the header is read", name)
+			return false
+		})
+		if got != want {
+			t.Errorf("%s: suspicious: %v, want %v", name, got, want)
+		}
 	}
 }
 
@@ -87,11 +152,14 @@ func TestSenderWarnings(t *testing.T) {
 				t.Errorf("%q from %q: shows %q: %v", c.prefix, c.from, text, got)
 			}
 		}
+		s.checkMarks(covey.UID(i+1), c.want != "" && c.want != service)
 	}
 
 	s.keep("Junk", "From: Zoe van Dijk <x@evil.example>\n\nx\n")
 	s.shows("/message?folder=Junk&uid=1", "Show original", "-"+name)
+	s.shows("/?folder=Junk", "Zoe van Dijk", "-"+suspiciousMark)
 	s.cfg.HideColleagues = true
+	s.shows("/?before=2", "van Dijk", "-"+suspiciousMark)
 	s.shows("/message?folder=INBOX&uid=1", "Show original", "-"+name)
 }
 
@@ -138,5 +206,6 @@ func TestColleaguesPostToALocalListGetsANoteAndNoWarning(t *testing.T) {
 	} {
 		s.receive(c.prefix, "From: "+c.from+"\n\nx\n")
 		s.shows(fmt.Sprint("/message?folder=INBOX&uid=", i+1), c.want, "-"+c.unwanted)
+		s.checkMarks(covey.UID(i+1), c.want == warning)
 	}
 }

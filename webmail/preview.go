@@ -2,6 +2,7 @@ package webmail
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -27,8 +28,22 @@ type previewKey struct {
 	body    covey.BodyID
 	size    int64
 	arrived int64
+	fact    fact
+}
 
-	declinedUID bool // the cache has the result of folderView.declinedUID instead of the preview
+// A fact is what the cache holds about a message.
+type fact uint8
+
+const (
+	previewFact     fact = iota
+	declinedUIDFact      // see folderView.declinedUID
+	listPostFact
+	autoReplyFact
+	bounceFact
+)
+
+func keyOf(m *storage.Message, f fact) previewKey {
+	return previewKey{body: m.Body, size: m.Size, arrived: m.Date.Unix(), fact: f}
 }
 
 // previewKeyOf returns the key of a message whose stored preview may be poor.
@@ -36,7 +51,7 @@ func previewKeyOf(m *storage.Message, sum *message.Summary) previewKey {
 	if sum.Root == nil || !mayHavePoorPreview(sum) {
 		return previewKey{}
 	}
-	return previewKey{body: m.Body, size: m.Size, arrived: m.Date.Unix()}
+	return keyOf(m, previewFact)
 }
 
 // mayHavePoorPreview reports whether the stored preview may have quoted text or clutter, or may not come from
@@ -79,7 +94,11 @@ func (s *folderView) withoutQuote(at storage.Located, key previewKey, stored str
 		return stored
 	}
 	return s.cachedText(key, stored, func(ctx context.Context) (string, error) {
-		text, err := s.readPreview(ctx, at)
+		o, err := s.open(ctx, at)
+		if err != nil {
+			return "", err
+		}
+		text, err := display.Preview(display.Choose(o.sum, display.Want{}), o.src)
 		return textclean.Line(text, message.MaxPreview), err
 	})
 }
@@ -103,6 +122,19 @@ func (s *folderView) cachedText(key previewKey, fallback string, read func(conte
 	return text
 }
 
+// cachedFact is like cachedText for a yes or no. It is for the few messages whose summary leaves a doubt.
+func (s *folderView) cachedFact(b *brief, f fact, read func(*openMessage) (bool, error)) bool {
+	text := s.cachedText(keyOf(&b.msg, f), "", func(ctx context.Context) (string, error) {
+		o, err := s.open(ctx, b.Located)
+		if err != nil {
+			return "", err
+		}
+		yes, err := read(o)
+		return strconv.FormatBool(yes), err
+	})
+	return text == "true"
+}
+
 // previewContext returns a context that ends previewTimeout after its first use in the request.
 func (s *folderView) previewContext() (context.Context, context.CancelFunc) {
 	if s.v.previewDeadline.IsZero() {
@@ -111,18 +143,19 @@ func (s *folderView) previewContext() (context.Context, context.CancelFunc) {
 	return context.WithDeadline(s.v.r.Context(), s.v.previewDeadline)
 }
 
-func (s *folderView) readPreview(ctx context.Context, at storage.Located) (string, error) {
+// open returns a message of any folder, whose content can be read until ctx ends.
+func (s *folderView) open(ctx context.Context, at storage.Located) (*openMessage, error) {
 	var msg storage.Message
 	err := s.view.Summaries(ctx, []storage.Located{at}, func(_ storage.Located, m *storage.Message) error {
 		msg = *m
 		return nil
 	})
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	sum, err := message.Decode(msg.Summary) // fails if the message has just been deleted
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	return display.Preview(display.Choose(sum, display.Want{}), s.view.Source(ctx, &msg))
+	return &openMessage{msg: msg, sum: sum, src: s.view.Source(ctx, &msg)}, nil
 }

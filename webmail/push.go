@@ -15,7 +15,6 @@ import (
 	"github.com/covey-mail/covey/internal/i18n"
 	"github.com/covey-mail/covey/internal/service/push"
 	"github.com/covey-mail/covey/internal/textclean"
-	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -141,7 +140,11 @@ func (s *Server) composePush(ctx context.Context, news push.News) (*push.Notific
 	mail := s.cfg.Mailboxes.Account(a.ID, a.Shard, a.Quota)
 	user := account.New(account.Config{Directory: s.cfg.Directory, Logger: s.log}, a, mail)
 	lang, _ := i18n.Find(cmp.Or(user.Preferences().Translation, news.Device.Language))
-	messages, err := unreadArrivals(ctx, mail, lang, news.UIDs)
+	senders := &senderCheck{
+		s: s, mail: mail, domain: a.Address.Domain, colleagues: !s.cfg.HideColleagues, ownMailbox: true,
+		reserve: func(int64) error { return nil }, // there is no request to charge, and the contacts' index is in a bounded cache
+	}
+	messages, err := unreadArrivals(ctx, senders, lang, news.UIDs)
 	if err != nil || len(messages) == 0 {
 		return nil, err
 	}
@@ -164,25 +167,27 @@ func (s *Server) composePush(ctx context.Context, news push.News) (*push.Notific
 
 // unreadArrivals describes those of the Inbox's messages that are still there and unread. It leaves out
 // spam, which reaches the Inbox if filing is off.
-func unreadArrivals(ctx context.Context, mail *mailbox.Account, lang *i18n.Language, uids []covey.UID) ([]arrival, error) {
-	view, err := mail.Open(ctx, storage.Inbox)
+func unreadArrivals(ctx context.Context, senders *senderCheck, lang *i18n.Language, uids []covey.UID) ([]arrival, error) {
+	view, err := senders.mail.Open(ctx, storage.Inbox)
 	if err != nil {
 		return nil, err
 	}
 	defer view.Close()
-	box := view.Mailbox()
 	query := storage.Query{Summary: true}
 	for _, uid := range slices.Compact(slices.Sorted(slices.Values(uids))) {
 		query.UIDs = append(query.UIDs, storage.UIDRange{First: uid, Last: uid})
 	}
-	var list []arrival
+	var unread []storage.Message
 	err = view.Messages(ctx, query, func(m *storage.Message) error {
 		if m.Flags.System&(covey.Seen|covey.Deleted) == 0 && !inbound.ReadReport(m.Prefix).Decision.Spam {
-			list = append(list, arrivalOf(lang, m, &box))
+			unread = append(unread, *m)
 		}
 		return nil
 	})
-	return list, err
+	if err != nil {
+		return nil, err
+	}
+	return arrivalsOf(ctx, lang, senders, view, unread), nil
 }
 
 func senderList(messages []arrival) string {

@@ -34,8 +34,9 @@ type messagePage struct {
 	OlderMessages string // URL of the conversation's older messages, if any
 	NewerMessages string // URL of the conversation's newer messages, if any
 	Messages      []messageView
-	ScheduledFor  time.Time // set if the message is scheduled to be sent
-	SnoozedUntil  time.Time // set if the message is snoozed
+	Headings      map[string]string // by messageView.Key: the subject where it changes
+	ScheduledFor  time.Time         // set if the message is scheduled to be sent
+	SnoozedUntil  time.Time         // set if the message is snoozed
 
 	List   *listPage // the list next to the reading pane; nil if there is none
 	before covey.UID // selects the page of the folder that Back leads to
@@ -96,6 +97,7 @@ func (v readHandler) showMessage() error {
 	if page.Messages, err = s.messageViews(list, requested); err != nil {
 		return err
 	}
+	page.Headings = conversationSubjects{s}.headings(page.Subject, list)
 	if mailbox.UseOf(&s.box) == storage.Sent {
 		for _, l := range v.scheduler().scheduledMessages() {
 			if l.Copy == requested.Located {

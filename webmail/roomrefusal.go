@@ -60,7 +60,7 @@ func (s *folderView) showRefusal(r *row, t *conversation.Thread, list []*brief) 
 // refusalApplies reports whether a room's answer declines a date, unless the organizer has since removed the room
 // or asked it again. It reads the calendar part, because the subject is in the room's language.
 func (s *folderView) refusalApplies(b *brief) bool {
-	key := previewKey{body: b.msg.Body, size: b.msg.Size, arrived: b.msg.Date.Unix(), declinedUID: true}
+	key := keyOf(&b.msg, declinedUIDFact)
 	uid := s.cachedText(key, "", func(ctx context.Context) (string, error) { return s.declinedUID(ctx, b) })
 	if uid == "" {
 		return false

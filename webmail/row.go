@@ -33,6 +33,9 @@ type row struct {
 	Badge    string    // in search results, the folder's label; in Sent, "Scheduled" if not yet sent
 	Until    time.Time // when a snoozed message returns
 
+	Suspicious bool   // an opened message would warn about its sender, whom Names shows by address
+	head       *brief // nil if the summary is corrupt
+
 	// Set only in search results.
 	Selection string // the form value that selects the result
 	Marked    markedText
@@ -56,8 +59,9 @@ func rowOf(lang *i18n.Language, m *storage.Message, box *storage.Mailbox, params
 		r.Subject = lang.T("(corrupt message)")
 		return r
 	}
-	r.Subject, r.Preview = subjectAndPreview(sum)
-	r.Files, r.quote = briefHasFiles(sum), previewKeyOf(m, sum)
+	r.head = newBrief(storage.Located{Mailbox: box.ID, UID: m.UID}, m, sum)
+	r.Subject, r.Preview = r.head.subject, r.head.preview
+	r.Files, r.quote = r.head.hasFiles, r.head.quote
 	from := sum.Header.From
 	if use := mailbox.LikelyUse(box); use == storage.Sent || use == storage.Drafts {
 		from = slices.Concat(sum.Header.To, sum.Header.Cc, sum.Header.Bcc)

@@ -81,12 +81,19 @@ func (v listHandler) applyAction() error {
 			}
 			form.Set("to", to)
 		}
+		list := ""
+		if form.Get("do") == "junk" {
+			list = s.reportedList()
+		}
 		canceled := v.scheduler().countCanceled()
 		if n, err = s.apply(form); err != nil {
 			return err
 		}
 		if n.Text != "" && v.scheduler().countCanceled() > canceled {
 			n.Text += " " + v.lang.T("Scheduled sending was canceled.")
+		}
+		if list != "" {
+			n.Text += " " + v.lang.T("Future messages from the mailing list {list} may also go to Spam.", list)
 		}
 	}
 	s.finish(n, form, next)

@@ -19,6 +19,7 @@ type contactForm struct {
 	ETag            string // empty for a new contact
 	Group, HasPhoto bool
 	Basic           bool                  // only the fields of a record, because the cluster is being upgraded
+	Requested       bool                  // otherwise the form is hidden until the user follows the link to it
 	Rows            map[string][]fieldRow // by the field's first input
 	Seen            map[string]string     // a hash of each stored field, to tell later who changed it
 

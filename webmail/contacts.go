@@ -67,6 +67,7 @@ func (v contactsHandler) renderContacts(status int, form *contactForm) error {
 		return err
 	}
 	form.Basic = !books.Enabled()
+	form.Requested = v.r.Method == http.MethodPost || v.r.FormValue("id")+v.r.FormValue("name")+v.r.FormValue("address") != ""
 	return v.render(status, "", pageData{name: "contacts", Title: v.lang.T("Contacts"), Page: contactsPage{list, colleagues, form}})
 }
 

@@ -24,17 +24,21 @@ type listPage struct {
 	Box                uint64    // folder ID
 	LastUID            covey.UID // highest UID when the page was rendered
 	Rows               []row
-	Here               string // the URL of this page
-	Flat               bool   // conversation view is off
-	First, Last, Total uint32 // row numbers, counting from 1 for the newest
-	Newer, Older       string
+	Here               string      // the URL of this page
+	Flat               bool        // conversation view is off
+	First, Last, Total uint32      // row numbers, counting from 1
+	Newer, Older       string      // URLs of the previous and the next page
 	Search             *searchPage // nil for a folder
 	ExpiryDays         int         // in Spam, how long messages are kept; 0 if they do not expire
 	TrashExpiry        trashNotice // in Trash
+
+	Options         listOptions
+	Partial         bool // see sortedList.partial
+	namesRecipients bool
 }
 
 // showList shows one page of a folder. The "before" and "after" parameters select the page by UID;
-// the default is the newest.
+// the default is the newest. For a filtered or sorted list, see sortedPage.
 func (v listHandler) showList() error {
 	name := v.r.FormValue("folder")
 	name = cmp.Or(name, storage.Inbox)
@@ -58,7 +62,12 @@ func (v listHandler) showList() error {
 	if err != nil {
 		return err
 	}
-	page, err := s.listPage(before, after)
+	var page *listPage
+	if o := listOptionsOf(v.request); o.IsDefault() {
+		page, err = s.listPage(before, after)
+	} else {
+		page, err = sortedPage(s, o)
+	}
 	if err != nil {
 		return err
 	}
@@ -67,29 +76,40 @@ func (v listHandler) showList() error {
 
 // listPage returns one page of the folder; see conversation.List.Page for the parameters.
 func (s *folderView) listPage(before, after covey.UID) (*listPage, error) {
+	page := s.emptyPage(href("/", "folder", s.box.Name, "before", decimal(before), "after", decimal(after)))
+	if err := s.page(page, before, after); err != nil {
+		return nil, err
+	}
+	return page, s.annotate(page)
+}
+
+// emptyPage returns a page of the folder that has the given URL and no rows yet.
+func (s *folderView) emptyPage(here string) *listPage {
 	page := &listPage{
 		Folder: s.box.Name, Label: labelOf(s.v.lang, s.box.Name), Use: useNames[mailbox.UseOf(&s.box)], Box: uint64(s.box.ID), LastUID: s.view.LastUID(), Flat: s.list.Flat(),
-		Here: href("/", "folder", s.box.Name, "before", decimal(before), "after", decimal(after)),
+		Here: here, namesRecipients: namesRecipients(&s.box),
 	}
 	if s.box.Name == storage.Inbox {
 		page.Use = "inbox"
 	}
-	if err := s.page(page, before, after); err != nil {
-		return nil, err
-	}
+	return page
+}
+
+// annotate adds to a page when its messages expire, are sent or return from being snoozed.
+func (s *folderView) annotate(page *listPage) error {
 	if s.box.Use == storage.Junk {
 		page.ExpiryDays = s.v.junkExpiryDays()
 	}
 	if s.box.Use == storage.Trash {
 		var err error
 		if page.TrashExpiry, err = newTrashNotice(s.v.s.cfg.Directory, s.v.mail.ID()); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if page.Use == useNames[storage.Sent] {
 		s.v.scheduler().markScheduled(s.box.ID, page.Rows)
 	}
-	return page, s.markSnoozed(page.Rows)
+	return s.markSnoozed(page.Rows)
 }
 
 // page fills in the rows and the paging links.

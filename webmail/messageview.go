@@ -84,8 +84,9 @@ type messageView struct {
 	SpamReason  string            // why the message is in Spam, or is suspect
 	MailingList *junk.MailingList // the user can exempt it from DMARC; usually nil
 	CanBlock    bool              // false for a forgery, because the real sender would be blocked
+	FromList    bool              // From has the address of a mailing list instead of the author's
 
-	Contact string // URL for adding the sender to contacts; empty for the user and for spam
+	Contact string // URL for adding the author to contacts; empty for the user and for spam
 
 	Unsubscribe *unsubscribeLink // nil if the message offers no way to unsubscribe
 }
@@ -164,7 +165,9 @@ type attachment struct {
 func (s *folderView) messageViews(list []*brief, requested *brief) ([]messageView, error) {
 	r := s.v.r
 	target := r.FormValue("at")
-	if r.FormValue("in") != "" || target == "" && r.FormValue("q")+r.FormValue("as")+r.FormValue("images") != "" {
+	filter := listOptionsOf(s.v).Filter
+	isMatch := r.FormValue("q") != "" || filter == onlyStarred || filter == onlyAttachments
+	if r.FormValue("in") != "" || target == "" && (isMatch || r.FormValue("as")+r.FormValue("images") != "") {
 		target = anchorOf(requested.Located)
 	}
 	p := threadRenderer{folderView: s, target: target, budget: newPageBudget(), print: r.FormValue("print") != ""}
@@ -322,13 +325,14 @@ func (p *threadRenderer) fill(out *messageView, msg *brief, required bool) error
 	if out.Origin.Service != "" && !p.v.s.cfg.Directory.Local(out.Origin.Service) {
 		out.Origin.Service = "" // only the display name or the envelope sender is local
 	}
+	out.FromList = isListAddress(out.From.Address, header)
 	out.CanBlock = out.From.Address != "" && !p.isFromUser(msg) && !out.Origin.Forged
 	if out.From.Address != "" && !p.isFromUser(msg) && !out.Spam {
-		name := out.From.Name
-		if strings.HasPrefix(out.From.Address, name) { // not a real display name
-			name = ""
+		author := out.From
+		if out.FromList {
+			author = listAuthor(out.From, h, header)
 		}
-		out.Contact = href("/contacts", "name", name, "address", out.From.Address) + "#contact"
+		out.Contact = addContactURL(author)
 	}
 	if b.remote {
 		out.Print += "&images=1"

@@ -94,7 +94,7 @@ func (v *request) openUnwrapped() (*openMessage, error) {
 // are pairs of a parameter name and its new value; an empty value removes the parameter.
 func (v *request) messageLink(path string, change ...string) string {
 	q := make(url.Values)
-	for _, name := range []string{"folder", "uid", "top", "q", "after", "row", "at", "in", "as", "images", "skip", "files"} {
+	for _, name := range []string{"folder", "uid", "top", "only", "sort", "q", "after", "row", "at", "in", "as", "images", "skip", "files"} {
 		if value := v.r.FormValue(name); value != "" {
 			q.Set(name, value)
 		}

@@ -26,7 +26,7 @@ func (v pageData) MessageList() *listPage {
 // addList adds the list next to an open conversation, and marks the conversation's row. The page is
 // useful without the list, so an error is only logged.
 func (s *folderView) addList(page *messagePage, t *conversation.Thread) {
-	list, err := s.sourceList(page.before)
+	list, err := s.sourceList(page)
 	if err != nil {
 		s.v.s.log.Debug("cannot show the list next to a message", "account", s.v.account.Address.String(), "err", err)
 		return
@@ -43,10 +43,13 @@ func (s *folderView) addList(page *messagePage, t *conversation.Thread) {
 }
 
 // sourceList returns the search results or the page of the folder that the request came from.
-func (s *folderView) sourceList(before covey.UID) (*listPage, error) {
+func (s *folderView) sourceList(page *messagePage) (*listPage, error) {
+	if page.List != nil { // from linkSorted
+		return page.List, nil
+	}
 	text, after := s.v.r.FormValue("q"), s.v.r.FormValue("after")
 	if text == "" {
-		return s.listPage(before, 0)
+		return s.listPage(page.before, 0)
 	}
 	list := &listPage{Label: s.v.lang.T("title::Search"), Here: href("/search", "q", text, "after", after), Search: &searchPage{Text: text}}
 	return list, searchHandler{s.v}.fillSearch(list, after)

@@ -31,8 +31,7 @@ var pages embed.FS
 // pageIncludes lists, for some pages, the other pages whose templates they use.
 var pageIncludes = map[string][]string{
 	"pages/compose.html":            {"pages/editor.html"},
-	"pages/settings.html":           {"pages/language.html"},
-	"pages/settings-mail.html":      {"pages/editor.html", "pages/language.html"},
+	"pages/settings-mail.html":      {"pages/editor.html"},
 	"pages/settings-signature.html": {"pages/editor.html"},
 
 	"pages/event-ask.html":  {"pages/event.html"},
@@ -69,7 +68,8 @@ type pageData struct {
 	Session string // identifies the session to scripts; not secret, and empty on error pages
 	Account string // identifies the account to scripts
 	Folders []folder
-	Query   string // the text in the search box
+	Query   string      // the text in the search box
+	Options listOptions // of the list that the page shows or was opened from
 	Note    *notice
 	Quota   *quota // nil if the account has no quota
 
@@ -114,7 +114,7 @@ func (v pageData) UndoURL() string {
 	if v.Query != "" {
 		return href("/search", "q", v.Query)
 	}
-	return href("/", "folder", v.Note.Undo[0].To)
+	return v.Options.listURL(v.Note.Undo[0].To)
 }
 
 // A userError is an error with a status code and a message for the user. It is also the data for
@@ -326,6 +326,7 @@ func (v *request) render(status int, current string, p pageData) error {
 		saveViewOptions(v, prefs)
 	}
 	p.Can = v.session.Can()
+	p.Options = listOptionsOf(v)
 	p.Calendar = v.s.hasCalendar()
 	p.Later = len(v.scheduler().scheduledMessages())
 	p.KeepDeleted = periodText(v.lang, v.mail.KeepDeleted())

@@ -39,9 +39,11 @@ var routes = map[string]func(*request) error{
 	"POST /invitation": on(rsvpHandler.rsvp),
 
 	"GET /settings":       on(settingsHandler.showProfile),
-	"POST /settings":      on(settingsHandler.saveProfile),
+	"POST /settings":      serialized(on(settingsHandler.saveProfile)),
 	"GET /settings/mail":  on(settingsHandler.showMailSettings),
 	"POST /settings/mail": serialized(on(settingsHandler.saveMailSettings)),
+
+	"GET /settings/notifications": on(settingsHandler.showNotifications),
 
 	"GET /settings/push":       on(pushHandler.showState),
 	"POST /settings/push":      serialized(on(pushHandler.subscribe)),

@@ -63,11 +63,11 @@ func (s *selection) parse(form url.Values) error {
 	return s.fromResults(form["uid"], to)
 }
 
-// fromFolder selects messages in one folder: either the checked ones, or all that existed when the
-// page was rendered.
+// fromFolder selects messages in one folder: either the checked ones, or all in its list that existed
+// when the page was rendered.
 func (s *selection) fromFolder(form url.Values) error {
 	uids, threads, err := parseSelection(form["uid"])
-	all := form.Get("all") // the highest UID when the page was rendered
+	all := form.Get("all") // see listPage.AllValue
 	if err != nil || len(uids)+len(threads) == 0 && all == "" {
 		return err
 	}
@@ -76,7 +76,7 @@ func (s *selection) fromFolder(form url.Values) error {
 		return err
 	}
 	if all != "" {
-		uids, err = uidsUpTo(view, form.Get("box"), all)
+		uids, err = s.allRows(view, form.Get("box"), all)
 	} else if uids, err = s.withThreads(view, uids, threads); uidset.Count(uids) > maxUncheckedUIDs {
 		uids = view.Within(uids) // the ranges may include UIDs that do not exist
 	}

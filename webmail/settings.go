@@ -30,12 +30,13 @@ func tabs(lang *i18n.Language) []tab {
 	return []tab{
 		{URL: "/settings", Label: lang.T("Profile")},
 		{URL: "/settings/mail", Label: lang.T("settings::Mail")},
+		{URL: "/settings/notifications", Label: lang.T("Notifications")},
 		{URL: "/settings/filters", Label: lang.T("Filters")},
 		{URL: "/settings/spam", Label: lang.T("settings::Spam")},
 		{URL: "/settings/vacation", Label: lang.T("Vacation")},
 		{URL: "/settings/forwarding", Label: lang.T("Forwarding")},
 		{URL: "/settings/sharing", Label: lang.T("Sharing")},
-		{URL: "/settings/password", Label: lang.T("Password")},
+		{URL: "/settings/password", Label: lang.T("Security")},
 		{URL: "/settings/logins", Label: lang.T("Sessions")},
 		{URL: "/settings/clients", Label: lang.T("Devices")},
 		{URL: collectionsPath, Label: lang.T("Calendars")},
@@ -80,11 +81,13 @@ type profilePage struct {
 	AddressesCut            bool              // there may be more
 	Subaddress              string            // an example of a subaddress
 	Limit                   int               // maximum bytes per field
+	Translation             string            // from account.Preferences
+	Translations            []*i18n.Language
 	Baseline                baseline
 }
 
 func (v settingsHandler) showProfile() error {
-	page := profilePage{Limit: directory.MaxFieldText}
+	page := profilePage{Limit: directory.MaxFieldText, Translation: v.preferences().Translation, Translations: i18n.All()}
 	fields, err := v.s.cfg.Directory.Info(v.account.ID)
 	if err != nil {
 		return err
@@ -111,7 +114,8 @@ func (v settingsHandler) showProfile() error {
 	page.Baseline = fieldBaseline(directory.InfoName, page.Name) +
 		fieldBaseline(directory.InfoPhone, page.Phone) +
 		fieldBaseline(calendars.InfoShowPhone, page.ShowsPhone) +
-		fieldBaseline(directory.InfoAddress, page.Postal)
+		fieldBaseline(directory.InfoAddress, page.Postal) +
+		fieldBaseline("translation", page.Translation)
 	page.OffersPhone = v.offersPhone()
 	page.Subaddress = v.account.Address.Local + "+shop@" + v.account.Address.Domain
 	return v.showSettings("settings", page)
@@ -122,6 +126,12 @@ func (v settingsHandler) saveProfile() error {
 		return err
 	}
 	shown := postedBaseline(v.r.PostForm)
+	if tag := v.r.PostForm.Get("translation"); v.r.PostForm.Has("translation") && isEdited(shown, "translation", tag) {
+		if err := v.user().UpdatePreferences(v.r.Context(), func(p *account.Preferences) { p.Translation = tag }); err != nil {
+			return err
+		}
+		v.lang = chosenLanguage(v.r, tag)
+	}
 	var fields []directory.Field
 	for _, key := range []string{directory.InfoName, directory.InfoPhone, directory.InfoAddress} {
 		if values, ok := v.r.PostForm[key]; ok && isEdited(shown, key, values[0]) {
@@ -171,24 +181,27 @@ func profileLine(text string) string {
 	return strings.TrimSpace(textclean.Truncate(text, directory.MaxFieldText))
 }
 
+// showNotifications shows the controls for this browser's notifications, which notify.js operates.
+func (v settingsHandler) showNotifications() error {
+	return v.showSettings("settings-notifications", nil)
+}
+
 // A mailPage is the data for the mail settings form.
 type mailPage struct {
 	account.Preferences
-	Profile      string // the default display name
-	UndoChoices  []int
-	Languages    []account.Language
-	Translations []*i18n.Language
-	Main         signatureField
-	Aliases      []signatureField
-	Problem      string // why the form was not saved
-	Baseline     baseline
+	Profile     string // the default display name
+	UndoChoices []int
+	Languages   []account.Language
+	Main        signatureField
+	Aliases     []signatureField
+	Problem     string // why the form was not saved
+	Baseline    baseline
 }
 
 func (page *mailPage) setBaseline() {
 	page.Baseline = fieldBaseline("name", page.Name) +
 		fieldBaseline("language", page.Language) +
 		fieldBaseline("zone", page.Zone) +
-		fieldBaseline("translation", page.Translation) +
 		fieldBaseline("conversations", page.Conversations) +
 		fieldBaseline("undo", page.Undo) +
 		fieldBaseline("pane", page.Pane) +
@@ -204,7 +217,6 @@ func (page *mailPage) applyEdits(p *account.Preferences) {
 	applyEdit(page.Baseline, "name", &p.Name, page.Name)
 	applyEdit(page.Baseline, "language", &p.Language, page.Language)
 	applyEdit(page.Baseline, "zone", &p.Zone, page.Zone)
-	applyEdit(page.Baseline, "translation", &p.Translation, page.Translation)
 	applyEdit(page.Baseline, "conversations", &p.Conversations, page.Conversations)
 	applyEdit(page.Baseline, "undo", &p.Undo, page.Undo)
 	applyEdit(page.Baseline, "pane", &p.Pane, page.Pane)
@@ -224,7 +236,6 @@ func (v settingsHandler) showMailSettings() error {
 
 func (v settingsHandler) mailForm(status int, page mailPage) error {
 	page.UndoChoices, page.Languages = []int{0, 5, 10, 20, 30, 60}, account.Languages()
-	page.Translations = i18n.All()
 	var err error
 	if page.Profile, err = v.user().ProfileName(); err != nil {
 		return err
@@ -268,15 +279,15 @@ func (v settingsHandler) saveMailSettings() error {
 	page.Name, page.Language, page.Zone = f.Get("name"), f.Get("language"), f.Get("zone")
 	page.Conversations, page.Undo = f.Get("conversations") != "", undo
 	page.Pane, page.Plain = f.Get("pane") != "", f.Get("plain") != ""
-	if f.Has("translation") { // the form of an earlier version has no such field
-		page.Translation = f.Get("translation")
-	}
 	if err == nil {
 		err = v.user().CheckSignatures(v.r.Context(), main.Signature, aliasSignatures(aliases))
 	}
 	if err == nil {
 		err = v.user().UpdatePreferences(v.r.Context(), func(p *account.Preferences) {
 			page.applyEdits(p)
+			if f.Has("translation") { // the form of an earlier version has this field
+				applyEdit(page.Baseline, "translation", &p.Translation, f.Get("translation"))
+			}
 			if mainEdited {
 				p.Signature = main.Text
 			}

@@ -32,9 +32,9 @@ type settingChange struct {
 
 // settingChanges lists changes of which none may undo another. Each also works alone.
 var settingChanges = map[string][]settingChange{
-	"/settings": {{input: "name=علی\u200cرضا"}, {input: "phone=123"}, {input: "address=Main+Street"}},
+	"/settings": {{input: "name=علی\u200cرضا"}, {input: "phone=123"}, {input: "address=Main+Street"}, {input: "translation=de"}},
 	"/settings/mail": {
-		{input: "name=Al"}, {input: "zone=Asia/Tokyo"}, {input: "language=fi"}, {input: "translation=de"},
+		{input: "name=Al"}, {input: "zone=Asia/Tokyo"}, {input: "language=fi"},
 		{input: "undo=20"}, {input: "plain=1"}, {input: "pane=1"}, {input: "conversations="},
 		{input: "html:signature=<b>Bold</b>", shows: "<b>Bold</b>"},
 		{input: "signature:sales@example.org=Sales"}, {input: "unsigned:help@example.org=1"},
@@ -110,8 +110,8 @@ func TestNoSettingIsLostToAnotherSession(t *testing.T) {
 				for _, c := range changes {
 					c.verify(sessions[0], path)
 				}
-				inEnglish := sessions[0].fillIn("/settings/mail", "translation=")
-				sessions[0].saveForm("/settings/mail", inEnglish, http.StatusSeeOther)
+				inEnglish := sessions[0].fillIn("/settings", "translation=")
+				sessions[0].saveForm("/settings", inEnglish, http.StatusSeeOther)
 			}
 		})
 	}

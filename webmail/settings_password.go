@@ -17,7 +17,7 @@ import (
 // A securityHandler serves the password, two-factor and session settings.
 type securityHandler struct{ *request }
 
-// A passwordPage is the data for the Password tab, including two-factor and app password settings.
+// A passwordPage is the data for the Security tab: the password, two-factor authentication and app passwords.
 type passwordPage struct {
 	External  bool // the password is managed by an external system
 	MinLength int

@@ -94,8 +94,11 @@ func (v spamHandler) changeSpam() error {
 		return err
 	}
 	if next := form.Get("next"); next != "" { // from a button on a message
-		if form.Has("sender") {
-			text = v.lang.T("Blocked {sender}.", textclean.Line(form.Get("sender"), 320))
+		switch sender := textclean.Line(form.Get("sender"), 320); {
+		case form.Has("is-list"):
+			text = v.lang.T("Blocked the mailing list {list}.", sender)
+		case form.Has("sender"):
+			text = v.lang.T("Blocked {sender}.", sender)
 		}
 		v.flash(notice{Text: text + " " + v.lang.T("You can undo this in Settings, under Spam.")})
 		v.redirect(webui.LocalPath(next))

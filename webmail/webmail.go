@@ -207,6 +207,7 @@ type Server struct {
 
 	bulkSearchTimeout time.Duration // defaults to the constant bulkSearchTimeout; tests change it
 	orderCache        conversation.Cache
+	listIndexes       listIndexCache
 	previews          previewCache
 	eventUndos        eventUndos
 	names             *nameIndex

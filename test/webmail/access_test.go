@@ -51,7 +51,7 @@ func TestAccess(t *testing.T) {
 		path, button, done string
 		fields             []string
 	}{
-		{"/contacts", ".contact .main", "was saved to your contacts", []string{"id", id, "name", "Maya Lindqvist", "addresses", "maya@example.com"}},
+		{"/contacts#contact", ".contact .main", "was saved to your contacts", []string{"id", id, "name", "Maya Lindqvist", "addresses", "maya@example.com"}},
 		{"/folders", "[value=make]", "created", []string{"name", "Projects"}},
 		{"/settings/filters?edit=0", "main .main", "Filter saved.", []string{"text", "invoice", "to", "Archive"}},
 		{"/settings/filters?edit=0", "main .main", "Filter saved.", []string{"text", "digest", "to", "Projects"}},
@@ -80,6 +80,9 @@ func TestAccess(t *testing.T) {
 	pages := []struct{ name, url, before string }{
 		{"list", "/", ""}, {"selection", "/", `document.querySelector(".rows .pick input").click()`},
 		{"menus", "/", `document.querySelector(".account").open=document.querySelector("#menu").checked=true`},
+		{"list menu", "/?only=unread&sort=size", `document.querySelector(".view").open=true`},
+		{"more actions", "/", `document.querySelector(".rows .pick input").click();document.querySelector(".acts details").open=true`},
+		{"notifications", "/settings/notifications", `document.querySelector("#tabs").checked=true`}, {"new contact", "/contacts#contact", ""},
 		{"keys", "/", `document.querySelector("#keys").showModal()`},
 		{"drafts", "/?folder=Drafts", ""}, {"spam", "/?folder=Junk", ""}, {"empty folder", "/?folder=Archive", ""},
 		{"search", "/search?q=the+plan", ""}, {"search in vain", "/search?q=xyzzy", ""}, {"search for nothing", "/search", ""},

@@ -15,9 +15,10 @@ func TestContactsAndGroups(t *testing.T) {
 	do(t, ctx, chromedp.EmulateViewport(1200, 800), chromedp.Navigate(base))
 	press(t, ctx, "form button.main", "user", "u0@example.org", "password", "secret")
 	sees(t, ctx, text("Compose"))
-	open(t, ctx, base+"/contacts")
+	open(t, ctx, base+"/contacts#contact")
 	press(t, ctx, ".contact .main", "name", "Bob Stone", "addresses", "bob@a.example", "groups", "Choir")
 	sees(t, ctx, text("Bob Stone was saved")+`&&document.readyState==="complete"`)
+	clickOn(t, ctx, `document.querySelector(".jump")`)
 	do(t, ctx, chromedp.Evaluate[chromedp.Void](`{
 		const canvas = document.createElement("canvas"), chosen = new DataTransfer();
 		canvas.getContext("2d").fillRect(0, 0, 300, 150);

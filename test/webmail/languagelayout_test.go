@@ -34,7 +34,7 @@ func TestTranslatedLayout(t *testing.T) {
 			do(t, ctx, phone)
 			visit(conversation)
 			visit(invitation)
-			for _, path := range []string{"/", "/write", "/search?q=plan", "/search?q=zzzz", "/contacts", "/folders", "/settings/filters?edit=0"} {
+			for _, path := range []string{"/", "/?only=attachments&sort=oldest", "/write", "/search?q=plan", "/search?q=zzzz", "/contacts#contact", "/folders", "/settings/filters?edit=0"} {
 				visit(url + path)
 			}
 			tabs := ask(t, ctx, chromedp.Evaluate[[]string](`[...document.querySelectorAll(".tabs a")].map(a=>a.href)`))

@@ -156,7 +156,7 @@ func TestFolded(t *testing.T) {
 	if !ask(t, ctx, chromedp.Evaluate[bool](`[...document.querySelectorAll("a[href*='answer=']")].every(a=>new URL(a.href).searchParams.get("zone")===Intl.DateTimeFormat().resolvedOptions().timeZone)`)) {
 		t.Error("answers do not learn the time zone of the page")
 	}
-	do(t, ctx, chromedp.Click(`.at-night button`))
+	choose(t, ctx, ".answer .dropdown", "Dark background")
 	until(t, ctx, `document.querySelector(".at-night [value=white]")&&document.querySelector("iframe.whole")`)
 	shot(t, ctx, "page-newsletter-on-dark-paper")
 }

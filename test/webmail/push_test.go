@@ -126,7 +126,7 @@ func TestPushInTheBrowser(t *testing.T) {
 
 	// Notifications that were turned on in an earlier version do not subscribe.
 	script(t, ctx, `localStorage["notify "+document.documentElement.dataset.user]="on"`)
-	do(t, ctx, chromedp.EmulateViewport(390, 700, chromedp.EmulateMobile), chromedp.Navigate(url+"/settings/mail"))
+	do(t, ctx, chromedp.EmulateViewport(390, 700, chromedp.EmulateMobile), chromedp.Navigate(url+"/settings/notifications"))
 	until(t, ctx, text("To also get them while webmail is closed"))
 	awaitPromise(t, ctx, `navigator.locks.request("push",()=>"fake" in localStorage)`, "false")
 	script(t, ctx, `document.querySelector("#notify button").click()`)
@@ -184,14 +184,14 @@ func TestPushInTheBrowser(t *testing.T) {
 	do(t, ctx, chromedp.Navigate(url+"/"))
 	awaitEndpoint(2)
 	script(t, ctx, `localStorage.fake=JSON.stringify({...JSON.parse(localStorage.fake),key:"AAAA"})`)
-	do(t, ctx, chromedp.Navigate(url+"/settings/mail"))
+	do(t, ctx, chromedp.Navigate(url+"/settings/notifications"))
 	awaitEndpoint(3)
 
 	// Another user does not inherit it. The first one gets a new one after logging in again.
 	logInOver := func(user string) {
 		t.Helper()
 		login := fmt.Sprintf(`fetch("/login",{method:"POST",body:new URLSearchParams({user:%q,password:"secret"})}).then((r)=>r.ok)`, user)
-		do(t, ctx, chromedp.Evaluate[chromedp.Void](login, chromedp.EvalAwaitPromise), chromedp.Navigate(url+"/settings/mail"))
+		do(t, ctx, chromedp.Evaluate[chromedp.Void](login, chromedp.EvalAwaitPromise), chromedp.Navigate(url+"/settings/notifications"))
 	}
 	logInOver("bob@example.org")
 	until(t, ctx, text("Notifications are off in this browser.")+`&&!localStorage.fake&&!localStorage.push`)
@@ -205,6 +205,6 @@ func TestPushInTheBrowser(t *testing.T) {
 
 	// Safari on an iPhone has notifications only in the installed app.
 	onEveryPage(t, ctx, `delete window.Notification;navigator.standalone=false`)
-	do(t, ctx, chromedp.Navigate(url+"/settings/mail"))
+	do(t, ctx, chromedp.Navigate(url+"/settings/notifications"))
 	until(t, ctx, text("Add to Home Screen"))
 }

@@ -43,7 +43,7 @@ func TestRemindersInTabs(t *testing.T) {
 	if _, err := chromedp.CallBrowser(u.ctx, cdpbrowser.SetPermission, grant); err != nil {
 		t.Fatal(err)
 	}
-	u.visit(t, "/settings/mail")
+	u.visit(t, "/settings/notifications")
 	for _, tab := range tabs {
 		recordNotifications(t, tab)
 	}

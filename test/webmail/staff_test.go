@@ -179,7 +179,7 @@ func (c company) giveMayaThings() {
 	nodetest.MustRun(c.t, c.front, ops.UserShare, admin.Share{Address: manager, Delegate: maya, SendAs: true})
 	nodetest.MustRun(c.t, c.front, ops.RoleSet, admin.RoleRequest{Address: maya, Role: admin.DomainAdmin, Domains: []string{"example.com"}})
 	nodetest.MustRun(c.t, c.front, ops.UserSet, admin.UserRequest{Address: maya, Forward: &admin.Forwarding{To: &[]string{"maya@partner.example"}}})
-	open(c.t, c.ctx, c.mayasWebmail+"/contacts")
+	open(c.t, c.ctx, c.mayasWebmail+"/contacts#contact")
 	press(c.t, c.ctx, ".contact .main", "id", strings.Repeat("ab", 16), "name", "Private Friend", "addresses", "friend@partner.example")
 	sees(c.t, c.ctx, text("was saved to your contacts"))
 }

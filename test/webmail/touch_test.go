@@ -106,6 +106,8 @@ func TestTouch(t *testing.T) {
 	f.down(rowWith("New harvest")).up()
 	until(t, ctx, selected+`===2`)
 	shot(t, ctx, "touch-selection")
+	f.down(`document.querySelector(".acts summary")`).up()
+	until(t, ctx, `document.querySelector(".acts details").open`)
 	f.down(`document.querySelector(".acts [value=flag]")`).up()
 	f.down(buttonNamed("Remove star: Lunch?")).up()
 	until(t, ctx, buttonNamed("Star: Lunch?")+`&&`+buttonNamed("Remove star: New harvest"))

@@ -42,7 +42,7 @@ func TestWebApp(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	do(t, ctx, chromedp.Navigate(url+"/settings/mail"))
+	do(t, ctx, chromedp.Navigate(url+"/settings/notifications"))
 	recordNotifications(t, ctx)
 	until(t, ctx, text("Notifications are off in this browser."))
 	script(t, ctx, `document.querySelector("#notify button").click()`)

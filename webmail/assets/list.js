@@ -11,7 +11,7 @@
 	// Next to the reading pane, the list keeps its scroll position from one page to the next.
 	if ($(".panes")) {
 		const here = form.dataset.live ?? form.elements.next?.value, first = () => rows()[0]?.id; // the same page has several URLs
-		const saved = JSON.parse(sessionStorage.getItem("list")), list = here?.replace(/&(before|after)=[^&]*|(before|after)=[^&]*&/, "");
+		const saved = JSON.parse(sessionStorage.getItem("list")), list = here?.replace(/&(before|after|open)=[^&]*|(before|after)=[^&]*&/g, "");
 		if (saved && saved.list === list && (saved.first === first() || saved.here === here)) form.scrollTop = saved.top;
 		(openRow() ?? document.activeElement.closest(".rows li"))?.scrollIntoView({block: "nearest"});
 		addEventListener("pagehide", () => sessionStorage.setItem("list", JSON.stringify({list, here, first: first(), top: form.scrollTop})));
@@ -122,7 +122,7 @@
 		(target = link)?.classList.add("drop");
 	};
 	const dragText = (everything) => {
-		const messages = form.querySelector("[name=show][value=conversations]"), n = dragged.length;
+		const messages = "flat" in form.dataset, n = dragged.length;
 		if (everything) return messages ? tr("Move all messages") : tr("Move all conversations");
 		return messages ? trn("Move {n} message", "Move {n} messages", {n}) : trn("Move {n} conversation", "Move {n} conversations", {n});
 	};

@@ -55,14 +55,22 @@
 	// Start screen readers at the subject of an opened message.
 	$(".head h1")?.focus({preventScroll: true});
 
-	// Close the account menu on Escape or a click outside it.
-	const menu = $(".account");
-	addEventListener("click", (e) => { if (menu?.open && !menu.contains(e.target)) menu.open = false; });
-	addEventListener("keydown", (e) => {
-		if (composing(e) || e.key !== "Escape" || !menu?.open) return;
+	// Close a menu on Escape, on a click outside it or on one of its items, and when the focus leaves it.
+	const openMenus = () => all(".account[open], .dropdown[open]");
+	const closeMenu = (menu) => {
+		if (menu.contains(document.activeElement)) menu.firstElementChild.focus();
 		menu.open = false;
-		menu.firstElementChild.focus();
+	};
+	for (const type of ["click", "focusin"]) addEventListener(type, (e) => {
+		const chosen = type === "click" && e.target.closest?.(".dropdown :is(a, button)");
+		const outside = (menu) => !menu.contains(e.target) && (type === "click" || !e.target.contains(menu));
+		openMenus().filter((menu) => chosen || outside(menu)).forEach(closeMenu);
 	});
+	addEventListener("keydown", (e) => { if (e.key === "Escape" && !composing(e)) openMenus().forEach(closeMenu); });
+	addEventListener("toggle", (e) => { if (e.target.matches(".answer .dropdown[open]")) e.target.lastElementChild.scrollIntoView({block: "nearest"}); }, true);
+
+	// The contact form is hidden until it is requested, but text that live.js has restored must be seen.
+	$(".contact")?.addEventListener("restored", (e) => e.target.classList.add("requested"));
 
 	// Shift-click selects a range of messages, and the header checkbox selects all.
 	const boxes = () => all(".rows .pick input"); // live updates add and remove rows

@@ -93,6 +93,7 @@ type Options struct {
 	Measure bool // for Frame: add a script that reports the document's height to the page; see Policy
 
 	lang     *i18n.Language // see languageOf
+	origin   origin         // set by Inline and Frame
 	textUsed int            // bytes of maxBody used by earlier parts of the document
 }
 

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"io"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -141,6 +140,9 @@ type body struct {
 
 func newBody(dst io.Writer, s *Shown, src message.Source, o Options) *body {
 	o.lang = languageOf(dst)
+	if s.Header != nil {
+		o.origin = originOf(s.Header)
+	}
 	return &body{w: bufio.NewWriterSize(dst, 16<<10), shown: s, src: src, o: o, imageBudget: maxImageBytes, used: make(map[*message.Part]bool), reportOnly: dst == io.Discard}
 }
 
@@ -194,17 +196,12 @@ func (b *body) html(l Leaf, first bool) {
 	}
 	c := newCleaner(b.w, text, o)
 	c.page, c.writeImageURL = first, b.embedNamed
-	if !b.reportOnly && !o.Expand && !isForward(b.shown.Header.SubjectText()) {
-		c.collapseAt = findQuote(text)
+	if !b.reportOnly && !o.Expand {
+		c.fold.start, c.fold.end = findHTMLHistory(text, o.origin)
 	}
 	c.run()
 	b.report.add(c.report)
 }
-
-// forwardSubject matches the subject of a forwarded message in several languages.
-var forwardSubject = regexp.MustCompile(`(?i)^\s*(fwd?|wg|tr|rv|enc|i|vs|doorst|pd|转发|轉寄|转寄)\s*[:：]`)
-
-func isForward(subject string) bool { return forwardSubject.MatchString(subject) }
 
 // leaf writes a plain text part or an image.
 func (b *body) leaf(l Leaf) {

@@ -38,7 +38,7 @@ type cleaner struct {
 	// nothing and returns false.
 	writeImageURL func(name string) bool
 	page          bool // this part's html and body attributes apply to the document
-	collapseAt    int  // offset of the quote to collapse, or -1
+	fold          fold
 
 	tags  int
 	attrs []attribute
@@ -48,7 +48,7 @@ type cleaner struct {
 type attribute struct{ name, value string }
 
 func newCleaner(w *bufio.Writer, text string, o Options) *cleaner {
-	c := &cleaner{scanner: newScanner(text), w: w, o: o, collapseAt: -1, open: make(map[string]int)}
+	c := &cleaner{scanner: newScanner(text), w: w, o: o, open: make(map[string]int)}
 	c.writeImageURL = func(name string) bool {
 		url := ""
 		if o.Images != nil {
@@ -62,7 +62,9 @@ func newCleaner(w *bufio.Writer, text string, o Options) *cleaner {
 
 func (c *cleaner) run() {
 	for {
-		switch t := c.next(); t {
+		t := c.next()
+		c.updateFold()
+		switch t {
 		case html.ErrorToken:
 			c.report.Cut = c.report.Cut || c.truncated()
 			c.close()
@@ -84,10 +86,6 @@ func (c *cleaner) run() {
 }
 
 func (c *cleaner) start(t html.TokenType) {
-	if c.from == c.collapseAt {
-		c.w.WriteString(`<details class="covey-quote"><summary>` + html.EscapeString(c.o.lang.T("Quoted text")) + `</summary>`)
-		c.open["details"]++
-	}
 	b, more := c.TagName()
 	name, known := tags[string(b)]
 	if !known {
@@ -131,16 +129,25 @@ func (c *cleaner) end(name string) {
 	if name == "" || c.open[name] == 0 {
 		return
 	}
+	if c.postpone(name) {
+		return
+	}
 	c.open[name]--
 	c.w.WriteString("</" + name + ">")
 }
 
-// close writes the missing end tags, so that the next part is not nested in this one. Tables are
-// closed first, because an end tag inside a table cannot close an element outside it.
+// close writes the missing end tags, so that the next part is not nested in this one.
 func (c *cleaner) close() {
+	c.endFold()
+	c.closeTo(nil)
+}
+
+// closeTo writes end tags until only the given numbers of elements are open. Tables are closed first,
+// because an end tag inside a table cannot close an element outside it.
+func (c *cleaner) closeTo(keep map[string]int) {
 	names := slices.Sorted(maps.Keys(c.open))
 	for _, name := range append([]string{"table"}, names...) {
-		for ; c.open[name] > 0; c.open[name]-- {
+		for ; c.open[name] > keep[name]; c.open[name]-- {
 			if !hasOptionalEnd(name) {
 				c.w.WriteString("</" + name + ">")
 			}

@@ -9,9 +9,10 @@ import (
 
 const (
 	attributionVerbs = `wrote|writes|schrieb|a écrit|escribió|escreveu|ha scritto|schreef|skrev|kirjoitti|napisał|pisze|napsal|írta|yazdı|пишет|писал|написал|έγραψε|写道|寫道|작성|쓴 글|のメール|書きました`
-	fromLabels       = `from|von|de|da|van|från|fra|od|от|发件人|寄件者|差出人|送信者|送信元|보낸 ?사람|발신자|nadawca|expéditeur`
+	fromLabels       = `from|von|de|da|van|från|fra|od|от|发件人|寄件者|差出人|送信者|送信元|보낸 ?사람|발신자|nadawca|expéditeur|lähettäjä|feladó|kimden|від|από|寄件人`
 	fieldLabels      = `sent|date|to|subject|gesendet|datum|an|envoyé|à|enviado|enviado el|enviada em|fecha|para|inviato|data|verzonden|skickat|sendt|wysłano|отправлено|发送时间|寄件日期|送信日時|보낸 ?날짜|` +
-		`betreff|objet|sujet|asunto|assunto|enviada|temat|do|日付|日時|件名|宛先|날짜|제목|받는 ?사람`
+		`betreff|objet|sujet|asunto|assunto|enviada|temat|do|日付|日時|件名|宛先|날짜|제목|받는 ?사람|` +
+		`lähetetty|odesláno|elküldve|gönderildi|gönderilen|надіслано|дата|кому|тема|已发送|已傳送|傳送時間|日期|收件人|时间`
 
 	// The first words of the titles that mail clients put between dashes, and Apple Mail's titles.
 	separatorWords = `original|forwarded|reply|ursprüngliche|weitergeleitete|message|mensaje|mensagem|messaggio|oorspronkelijk|исходное|пересылаемое|原始邮件|` +
@@ -61,7 +62,14 @@ func introduction(lines []textLine) (n int, toEnd bool) {
 
 // isHeader reports whether lines start with the header that Outlook puts above a quoted message.
 func isHeader(lines []textLine) bool {
-	return len(lines) > 2 && fromLine.MatchString(lines[0].text) && fieldLine.MatchString(lines[1].text) && strings.ContainsAny(lines[2].text, ":：")
+	if len(lines) < 3 || !fromLine.MatchString(lines[0].text) {
+		return false
+	}
+	rest := lines[1:]
+	if len(rest) > 2 && !fieldLine.MatchString(rest[0].text) { // a long sender wraps
+		rest = rest[1:]
+	}
+	return fieldLine.MatchString(rest[0].text) && strings.ContainsAny(rest[1].text, ":：")
 }
 
 // nextText returns lines without its leading empty lines.

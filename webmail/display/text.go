@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"html"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/covey-mail/covey/internal/i18n"
 )
 
 // Text converts plain text to HTML that can be embedded in any page, using classes and no inline
-// styles. Long quotes are collapsible at each level, and a quote at the end of the text starts out
+// styles. Long quotes are collapsible at each level, and the history below a reply starts out
 // collapsed.
 func Text(dst io.Writer, src io.Reader, o Options) (Report, error) {
 	o.lang = languageOf(dst)
@@ -29,7 +28,11 @@ func Text(dst io.Writer, src io.Reader, o Options) (Report, error) {
 func writeText(w *bufio.Writer, text string, o Options) (more bool) {
 	lines, more := textLines(text, o)
 	joinQuotes(lines)
-	t := textRenderer{w: w, lang: o.lang, prefix: o.Letters, expand: o.Expand, collapseAt: lastQuote(lines)}
+	t := textRenderer{w: w, lang: o.lang, prefix: o.Letters, expand: o.Expand, collapseAt: -1}
+	if start, end := findTextHistory(lines, o.origin); start < end {
+		markHistory(lines[start:end])
+		t.collapseAt = start
+	}
 	t.write(lines)
 	return more
 }
@@ -54,25 +57,40 @@ func joinQuotes(lines []textLine) {
 	}
 }
 
-// lastQuote returns the index of the first line of the trailing quote, or -1 if there is none. Only
-// a signature may follow that quote. A quote with no new text before it is not collapsed.
-func lastQuote(lines []textLine) int {
-	blank := func(l textLine) bool { return l.depth == 0 && strings.TrimSpace(l.text) == "" }
-	end := len(lines)
-	if i := slices.IndexFunc(lines, textLine.isSignature); i >= 0 && !slices.ContainsFunc(lines[i:], func(l textLine) bool { return l.depth > 0 }) {
-		end = i
+// findTextHistory returns the range of lines to collapse, which is empty if there is none.
+func findTextHistory(lines []textLine, from origin) (start, end int) {
+	h := historyFinder{origin: from, lines: make([]textLine, 0, len(lines))}
+	index := make([]int32, 0, len(lines)) // in lines, for each of h.lines
+	for i, l := range lines {
+		if hasText(l.text) {
+			text := strings.TrimSpace(l.text)
+			h.lines = append(h.lines, textLine{l.depth, text[:min(len(text), maxLineText)]})
+			index = append(index, int32(i))
+		}
 	}
-	for end > 0 && blank(lines[end-1]) {
-		end--
+	start, end = h.find()
+	if start == end {
+		return 0, 0
 	}
-	start := end
-	for start > 0 && lines[start-1].depth > 0 {
+	start, end = int(index[start]), int(index[end-1])+1
+	for start > 0 && lines[start].depth > 0 && lines[start-1].depth > 0 {
 		start--
 	}
-	if start == end || !slices.ContainsFunc(lines[:start], func(l textLine) bool { return l.depth == 0 && !blank(l) }) {
-		return -1
+	for end < len(lines) && lines[end].depth > 0 {
+		end++
 	}
-	return start
+	return start, end
+}
+
+// markHistory makes lines one quote. Outlook's history has no quote marks, and other quotes may lack them
+// on empty lines.
+func markHistory(lines []textLine) {
+	unmarked := len(lines) > 0 && lines[0].depth == 0
+	for i := range lines {
+		if unmarked || lines[i].depth == 0 {
+			lines[i].depth++
+		}
+	}
 }
 
 func (t *textRenderer) write(lines []textLine) {
@@ -100,9 +118,6 @@ func (t *textRenderer) endSignature() {
 	t.w.WriteString("</div>")
 	t.signature = false
 }
-
-// longQuote is the minimum number of lines for a quote in the middle of a text to be collapsible.
-const longQuote = 6
 
 // quote opens or closes quotes to reach the depth of line i.
 func (t *textRenderer) quote(i, depth int, lines []textLine) {

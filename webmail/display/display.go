@@ -26,7 +26,8 @@
 //
 // Covey has its own sanitizer instead of a library such as bluemonday because HTML mail depends on
 // style elements, which bluemonday does not sanitize. The same pass also embeds cid: images, counts
-// remote images, removes tracking pixels and collapses quotes, all within the limits below.
+// remote images, removes tracking pixels and collapses quotes, all within the limits below. Frame also
+// shows the real host beside a link whose text names another site.
 //
 // # CSS classes
 //

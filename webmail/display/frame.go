@@ -199,6 +199,9 @@ func (b *body) html(l Leaf, first bool) {
 	if !b.reportOnly && !o.Expand {
 		c.fold.start, c.fold.end = findHTMLHistory(text, o.origin)
 	}
+	if !b.reportOnly {
+		c.links = newLinkChecker(b.shown)
+	}
 	c.run()
 	b.report.add(c.report)
 }

@@ -37,7 +37,8 @@ type cleaner struct {
 	// writeImageURL writes the URL of an image in the same message. If there is no such image, it writes
 	// nothing and returns false.
 	writeImageURL func(name string) bool
-	page          bool // this part's html and body attributes apply to the document
+	page          bool         // this part's html and body attributes apply to the document
+	links         *linkChecker // nil if links are not checked
 	fold          fold
 
 	tags  int
@@ -70,7 +71,11 @@ func (c *cleaner) run() {
 			c.close()
 			return
 		case html.TextToken:
-			escape(c.w, string(c.Text()))
+			text := string(c.Text())
+			escape(c.w, text)
+			if c.links != nil {
+				c.links.addText(text)
+			}
 		case html.StartTagToken, html.SelfClosingTagToken:
 			if c.tags++; c.tags > maxTags {
 				c.report.Cut = true
@@ -81,6 +86,9 @@ func (c *cleaner) run() {
 		case html.EndTagToken:
 			name, _ := c.TagName()
 			c.end(tags[string(name)])
+			if string(name) == "a" {
+				c.endLink()
+			}
 		}
 	}
 }
@@ -97,7 +105,13 @@ func (c *cleaner) start(t html.TokenType) {
 	case "img":
 		c.image()
 		return
-	case "a", "area":
+	case "a":
+		c.endLink()
+		c.link()
+		if c.links != nil {
+			c.links.target = c.value("href")
+		}
+	case "area":
 		c.link()
 	}
 	c.write(name)
@@ -138,6 +152,7 @@ func (c *cleaner) end(name string) {
 
 // close writes the missing end tags, so that the next part is not nested in this one.
 func (c *cleaner) close() {
+	c.endLink()
 	c.endFold()
 	c.closeTo(nil)
 }

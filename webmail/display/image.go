@@ -15,8 +15,9 @@ import (
 // blockedImage replaces a blocked image. The browser shows the alt text, and frameStyle keeps the size.
 const blockedImage = "data:,"
 
-// transparentImage is a transparent GIF that replaces a blocked image without alt text.
-const transparentImage = "data:image/gif;base64,R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7"
+// transparentImage replaces a blocked image without alt text, if its proportions are unknown. It has no
+// height and therefore no aspect ratio. A single pixel would be scaled to a square as wide as the image.
+const transparentImage = "data:image/svg+xml,%3Csvg%20xmlns='http://www.w3.org/2000/svg'%20width='1'%20height='0'/%3E"
 
 // PictureStart is the number of leading bytes that the Picture function needs to identify an image.
 const PictureStart = 16
@@ -95,7 +96,6 @@ func (c *cleaner) image() {
 }
 
 // emptyImage returns the URL of a transparent image with the proportions that the current tag declares.
-// A style such as "height:auto" would make a single pixel square.
 func (c *cleaner) emptyImage() string {
 	width, werr := strconv.ParseUint(strings.TrimSuffix(strings.TrimSpace(c.value("width")), "px"), 10, 16)
 	height, herr := strconv.ParseUint(strings.TrimSuffix(strings.TrimSpace(c.value("height")), "px"), 10, 16)

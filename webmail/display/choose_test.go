@@ -95,7 +95,7 @@ func TestChoose(t *testing.T) {
 		{what: "patch", message: multi("mixed", plain, "text/x-patch; name=a.patch\nContent-Disposition: inline\n\nx\n"),
 			html: result{Body: "text/plain[1] text/x-patch[2]", Files: "a.patch"}, text: result{Body: "text/plain[1] text/x-patch[2]", Files: "a.patch"}},
 		{what: "bounce", message: multi("report", plain, "message/delivery-status\n\nx\n", "message/rfc822\n\nSubject: Re: a/b\n\ntext\n"),
-			html: result{Body: "text/plain[1]", Files: "attachment.txt|Re_ a_b.eml"}, text: result{Body: "text/plain[1]", Files: "attachment.txt|Re_ a_b.eml"}},
+			html: result{Body: "text/plain[1]", Files: "delivery-report.txt|Re_ a_b.eml"}, text: result{Body: "text/plain[1]", Files: "delivery-report.txt|Re_ a_b.eml"}},
 		{what: "nothing but a file", message: pdf, html: result{Files: "a.pdf"}, text: result{Files: "a.pdf"}},
 	} {
 		m := parse(t, "Content-Type: "+tt.message)

@@ -33,6 +33,14 @@ var extensions = map[string]string{
 	"text/vcard": ".vcf", "text/x-vcard": ".vcf", "text/xml": ".xml", "video/mp4": ".mp4", "video/quicktime": ".mov", "video/webm": ".webm",
 }
 
+// reportNames maps the machine-readable parts of reports (RFC 6522) to file names, which senders rarely give them.
+var reportNames = map[string]string{
+	"message/delivery-status": "delivery-report.txt", "message/global-delivery-status": "delivery-report.txt",
+	"message/disposition-notification": "read-receipt.txt", "message/global-disposition-notification": "read-receipt.txt",
+	"text/rfc822-headers": "original-headers.txt", "message/global-headers": "original-headers.txt",
+	"message/feedback-report": "feedback-report.txt",
+}
+
 // filesOf gives each leaf a safe and unique name. The taken map records the names already in use.
 func filesOf(leaves []Leaf, taken map[string]int) []File {
 	files := make([]File, 0, len(leaves))
@@ -59,9 +67,9 @@ func MessageFile(subject string) File {
 }
 
 // fileName returns a safe version of the name that the sender gave to a part. An attached message
-// without a name is named after its subject.
+// without a name is named after its subject, and a part of a report after its purpose.
 func fileName(l Leaf) string {
-	name, ext := l.Part.FileName(), extensions[l.Part.Media]
+	name, ext := cmp.Or(l.Part.FileName(), reportNames[l.Part.Media]), extensions[l.Part.Media]
 	if l.Part.Message != nil {
 		if name == "" {
 			name = l.Part.Message.Header.SubjectText()

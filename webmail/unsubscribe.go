@@ -3,6 +3,7 @@ package webmail
 import (
 	"cmp"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/covey-mail/covey"
@@ -34,16 +35,11 @@ const (
 )
 
 // parseUnsubscribe parses the URLs in List-Unsubscribe. It returns the first mailto link, or else
-// the first https link, or nil.
-func parseUnsubscribe(value string) (found *unsubscribeLink) {
-	for {
-		_, rest, ok := strings.Cut(value, "<")
-		text, rest, closed := strings.Cut(rest, ">")
-		if !ok || !closed {
-			return found
-		}
-		value = rest
-		u, err := url.Parse(strings.Join(strings.Fields(text), "")) // white space is ignored (RFC 2369 section 2)
+// the first https link, or else the first http link, or nil.
+func parseUnsubscribe(value string) *unsubscribeLink {
+	var secure, insecure *unsubscribeLink
+	for _, text := range unsubscribeURLs(value) {
+		u, err := url.Parse(text)
 		if err != nil {
 			continue
 		}
@@ -53,12 +49,39 @@ func parseUnsubscribe(value string) (found *unsubscribeLink) {
 				return f
 			}
 		case "https":
-			if found == nil {
-				found = unsubscribePage(u)
-			}
+			secure = cmp.Or(secure, unsubscribePage(u))
+		case "http":
+			insecure = cmp.Or(insecure, unsubscribePage(u))
 		}
 	}
+	return cmp.Or(secure, insecure)
 }
+
+// unsubscribeURLs splits List-Unsubscribe into URLs. Contrary to RFC 2369, some senders write the field
+// as encoded words, and some omit the angle brackets.
+func unsubscribeURLs(value string) (urls []string) {
+	if strings.HasPrefix(strings.TrimSpace(value), "=?") {
+		value = (&message.Envelope{Subject: value}).SubjectText()
+	}
+	if !strings.Contains(value, "<") {
+		for _, text := range strings.Fields(bareURLStart.ReplaceAllString(value, " $1")) {
+			urls = append(urls, strings.TrimSuffix(text, ","))
+		}
+		return urls
+	}
+	for {
+		_, rest, ok := strings.Cut(value, "<")
+		text, rest, closed := strings.Cut(rest, ">")
+		if !ok || !closed {
+			return urls
+		}
+		value = rest
+		urls = append(urls, strings.Join(strings.Fields(text), "")) // white space is ignored (RFC 2369 section 2)
+	}
+}
+
+// bareURLStart matches a comma between URLs. Other commas belong to a URL.
+var bareURLStart = regexp.MustCompile(`(?i),(https?:|mailto:)`)
 
 // unsubscribePage returns the link to a web page, or nil if the URL could disguise its host. The
 // host is converted to ASCII to expose lookalike characters.

@@ -2,15 +2,18 @@ package webmail
 
 import (
 	"bufio"
+	"compress/gzip"
 	"fmt"
 	"io"
 	"mime"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/webmail/display"
 )
 
@@ -47,7 +50,8 @@ func (v readHandler) serveFrame() error {
 	}
 	defer o.view.Close()
 	options := display.Options{Remote: v.r.FormValue("images") != "", Measure: true, Letters: inMailbox(v.r, mailtoPath)}
-	options.Entire = v.messageLink("/text", "images", "")
+	want := v.displayChoice()
+	options.Entire = v.entireTextLink(o, want)
 	if v.r.FormValue("print") != "" {
 		options.Expand = true
 	} else if v.preferences().Dark {
@@ -56,11 +60,46 @@ func (v readHandler) serveFrame() error {
 		options.Dark = display.IfUncolored
 	}
 	display.Policy(v.w.Header(), options)
-	_, err = display.Frame(languageWriter{v.w, v.lang}, display.Choose(o.sum, v.displayChoice()), o.src, options)
-	if err != nil {
+	body, finish := v.compressedBody()
+	_, err = display.Frame(languageWriter{body, v.lang}, display.Choose(o.sum, want), o.src, options)
+	if err != nil || finish() != nil {
 		panic(http.ErrAbortHandler) // part of the response may have been sent
 	}
 	return nil
+}
+
+// entireTextLink returns the URL of a message's untruncated text. It copies no text from the request,
+// because the frame is compressed: its size would reveal whether that text occurs in the message (BREACH).
+// For the same reason, the frame must never contain a token or the user's search.
+func (v readHandler) entireTextLink(o *openMessage, want display.Want) string {
+	q := url.Values{"folder": {v.r.FormValue("folder")}, "uid": {decimal(o.msg.UID)}} // the folder exists
+	if want.In != nil {
+		q.Set("in", partNumberText(want.In))
+	}
+	if want.Text {
+		q.Set("as", "text")
+	}
+	return "/text?" + q.Encode()
+}
+
+// compressedBody returns a writer for the response that compresses it if the browser accepts that.
+// The caller must call finish after the last write.
+func (v readHandler) compressedBody() (body io.Writer, finish func() error) {
+	v.w.Header().Set("Vary", "Accept-Encoding")
+	if !webui.AcceptsGzip(v.r) {
+		return v.w, func() error { return nil }
+	}
+	v.w.Header().Set("Content-Encoding", "gzip")
+	z, ok := gzipPool.Get().(*gzip.Writer)
+	if !ok {
+		z, _ = gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
+	}
+	z.Reset(v.w)
+	return z, func() error {
+		defer gzipPool.Put(z)
+		defer z.Reset(nil) // the pool must not keep the connection
+		return z.Close()
+	}
 }
 
 // serveAttachment serves an attachment as a download. An image or a PDF is served inline if the

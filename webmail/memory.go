@@ -49,7 +49,7 @@ func costOf(route string) routeCost {
 	case "POST /settings/calendars/import", "POST /settings/calendars/deleted":
 		return routeCost{base: 8 * pageMemory} // the index of a large collection, and the report
 	case "GET /frame":
-		return routeCost{base: downloadMemory, readsTexts: true}
+		return routeCost{base: downloadMemory + pageMemory, readsTexts: true} // with a compressor
 	case "GET /write", "POST /save", "POST /send", "POST /later", "POST /schedule", "POST /keep", "POST /settle", "POST /attach",
 		"POST /undo", "POST /invitation":
 		return routeCost{base: 2 * pageMemory, readsTexts: true}

@@ -187,10 +187,7 @@ func TestSharingBetweenSQLAccounts(t *testing.T) {
 	call(t, n, ops.DomainAdd, admin.Name{Name: "example.org"})
 	change(`CREATE TABLE users (userid TEXT, domain TEXT, password TEXT);
 		INSERT INTO users VALUES ('alice', 'example.org', '{PLAIN}private'), ('bob', 'example.org', '{PLAIN}secret')`)
-	waitFor(t, "the mailbox is shared", func() bool {
-		_, err := try(t, n, ops.UserShare, admin.Share{Address: aliceAddr, Delegate: bobAddr})
-		return err == nil
-	})
+	call(t, n, ops.UserShare, admin.Share{Address: aliceAddr, Delegate: bobAddr})
 	send(t, n, "one")
 	dial(t, n, "imap").say("a LOGIN "+aliceAddr+" private", "a OK") // a cached password must not open the delegated login
 	dial(t, n, "imap").say("a LOGIN "+bobForAlice+" private", "a NO")

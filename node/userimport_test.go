@@ -32,10 +32,9 @@ func TestImportChangesNoAccountByAccident(t *testing.T) {
 		t.Fatal(err)
 	}
 	call(t, n, ops.AccountsSet, admin.AccountsRequest{Setting: "url = \"sqlite:" + path + "\"\nscheme = \"PLAIN\"\naccount = \"SELECT password, disabled FROM u WHERE name = :local\"\n"})
-	waitFor(t, "the node loads the source", func() bool {
-		_, err := try(t, n, ops.UserShow, admin.Name{Name: "sqloff@example.org"})
-		return err == nil
-	})
+	if _, err := try(t, n, ops.UserShow, admin.Name{Name: "sqloff@example.org"}); err != nil {
+		t.Fatalf("the source is not in use after it was set: %v", err)
+	}
 
 	text := strings.NewReplacer("@", "@example.org", "HASH", sha).Replace("email,password,active,note\n" +
 		"kept@,****,1\nbusy@,HASH,0\noff@,HASH,1\nnone@,NULL,1\nnone@,NULL,1\ngone@,,0\nlocked@,HASH,0\nsql@,****,1\nsqloff@,HASH,1\nodd@,{PLAIN}NULL,1\n")

@@ -40,7 +40,6 @@ func (s stubSite) use(settings string) {
 	if err := s.Set(s.t.Context(), settings); err != nil {
 		s.t.Fatal(err)
 	}
-	s.load()
 }
 
 // lookUp queries the server, waits for the result, and returns the account, if there is one.

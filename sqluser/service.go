@@ -44,8 +44,11 @@ type Service struct {
 	resolver atomic.Pointer[resolver] // nil if the settings are absent or unusable
 	setupErr atomic.Pointer[error]    // why the settings are unusable
 
-	mu       sync.Mutex // guards the fields below
-	loaded   string     // the stored settings that were last loaded
+	loading sync.Mutex // held while the resolver is replaced, and guards the fields below; taken before mu
+	loaded  string     // the stored settings that were last loaded
+	stopped bool       // Run has returned
+
+	mu       sync.Mutex // guards problems
 	problems [2]string  // the current error message of each task
 }
 
@@ -105,14 +108,7 @@ func (s *Service) Open(dir *directory.Service) {
 // node is the directory leader, imports new domains. When ctx is done, it cancels all lookups and
 // returns.
 func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
-	defer func() {
-		if a := s.resolver.Load(); a != nil {
-			stopping := covey.Errorf(covey.Unavailable, "the node is stopping")
-			s.setupErr.Store(&stopping) // set before clearing the resolver, so that Ask never reports an address as unknown
-			s.resolver.Store(nil)
-			a.close()
-		}
-	}()
+	defer s.stop()
 	for {
 		err := job.Try(ctx, s.runLeaderTasks)
 		if ctx.Err() == nil {
@@ -135,16 +131,30 @@ func (s *Service) Run(ctx context.Context, tick <-chan time.Time) {
 	}
 }
 
-// load applies the settings stored in the directory.
+// stop cancels all lookups, and keeps load from opening another source.
+func (s *Service) stop() {
+	s.loading.Lock()
+	defer s.loading.Unlock()
+	s.stopped = true
+	if a := s.resolver.Load(); a != nil {
+		stopping := covey.Errorf(covey.Unavailable, "the node is stopping")
+		s.setupErr.Store(&stopping) // set before clearing the resolver, so that Ask never reports an address as unknown
+		s.resolver.Store(nil)
+		a.close()
+	}
+}
+
+// load applies the settings stored in the directory. It does not connect to the new source, and waits only
+// for the canceled lookups of the old one, each of which has a timeout.
 func (s *Service) load() {
+	s.loading.Lock()
+	defer s.loading.Unlock()
 	text := s.dir.Text(Name)
-	s.mu.Lock()
 	same := text == s.loaded && s.setupErr.Load() == nil // retry after an error: a missing secret may have arrived
-	s.loaded = text
-	s.mu.Unlock()
-	if same {
+	if same || s.stopped {
 		return
 	}
+	s.loaded = text
 	next, err := s.newResolver(text)
 	if err != nil {
 		err = unavailable(kindOf(text), err)

@@ -22,10 +22,11 @@ func (s *Service) Text() string {
 }
 
 // Set validates and stores new settings. It does not connect to the database; use Try for that. If
-// text is empty, Set removes the settings; existing accounts are kept but no longer refreshed.
+// text is empty, Set removes the settings; existing accounts are kept but no longer refreshed. When Set
+// returns, this node uses the new settings.
 func (s *Service) Set(ctx context.Context, text string) error {
 	if text == "" {
-		return s.dir.SetText(ctx, Name, "")
+		return s.store(ctx, "")
 	}
 	if err := feature.ExternalAccounts.Require(s.dir.Level()); err != nil {
 		return err
@@ -50,7 +51,17 @@ func (s *Service) Set(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
-	return s.dir.SetText(ctx, Name, stored)
+	return s.store(ctx, stored)
+}
+
+// store saves and loads settings. It does not leave the loading to Run, which may be waiting for a
+// previous source that no longer responds.
+func (s *Service) store(ctx context.Context, stored string) error {
+	if err := s.dir.SetText(ctx, Name, stored); err != nil {
+		return err
+	}
+	s.load()
+	return nil
 }
 
 // checkAddressDomain rejects a domain that is not local, because every LDAP user would count as deleted.

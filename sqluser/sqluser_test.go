@@ -96,7 +96,6 @@ func (s *site) set(text string) {
 	if err := s.sql.Set(s.t.Context(), "url = \"sqlite:"+s.path+"\"\n"+text); err != nil {
 		s.t.Fatal(err)
 	}
-	s.wait(func() bool { return s.sql.resolver.Load() != nil })
 	s.round()
 }
 

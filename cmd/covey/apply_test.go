@@ -365,9 +365,6 @@ func TestApplyDoesNotTakeOverExternalAccount(t *testing.T) {
 	if _, err := call(t.Context(), dataFlags{Data: f.data}, ops.AccountsSet, admin.AccountsRequest{Setting: source}); err != nil {
 		t.Fatal(err)
 	}
-	servertest.WaitFor(t, "the node loads the source", func() bool {
-		return !strings.Contains(covey(t, "", "user", "show", "nobody@example.org", "--data", f.data).err, "not been loaded")
-	})
 	wantText(t, f.converge(applyBase+"quota = '1G'\nrole = 'operator'"), "comes from SQL or LDAP", "--grant-roles")
 	if u := f.user("admin@example.org"); u.Origin == "" || u.Role != "" {
 		t.Errorf("the account is %+v", u)

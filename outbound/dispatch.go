@@ -36,6 +36,7 @@ const (
 type dispatcher struct {
 	cfg     *Config
 	service *Service
+	jitter  *jitter
 
 	mu      sync.Mutex                    // guards the fields below
 	led     map[covey.ShardID]*leaderTerm // nil after run has returned
@@ -85,7 +86,7 @@ type leaderTerm struct {
 type passState struct{ busy, again, failed bool }
 
 func newDispatcher(cfg *Config, service *Service) *dispatcher {
-	return &dispatcher{cfg: cfg, service: service, led: make(map[covey.ShardID]*leaderTerm)}
+	return &dispatcher{cfg: cfg, service: service, jitter: newJitter(cfg.Source), led: make(map[covey.ShardID]*leaderTerm)}
 }
 
 func (d *dispatcher) lead(id covey.ShardID, term uint64) {

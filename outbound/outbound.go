@@ -19,6 +19,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"time"
 
 	"github.com/covey-mail/covey"
@@ -135,6 +136,9 @@ type Config struct {
 
 	// Memory limits the buffers of large messages in transit; nil: no limit.
 	Memory *memory.Budget
+
+	// Source seeds the jitter of retry delays. Only New reads it. If it is nil, the seed is random.
+	Source rand.Source
 
 	Now     func() time.Time // nil: time.Now
 	Logger  *slog.Logger     // nil: discard logs

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/netip"
 	"strings"
 	"sync"
@@ -59,7 +60,7 @@ func start(t *testing.T, port uint16) *world {
 // resolverOf returns one that waits so long for an answer of a DNS server.
 func resolverOf(t *testing.T, dns *dnsstub.Server, timeout time.Duration) *mx.Resolver {
 	t.Helper()
-	r, err := mx.New(mx.Config{Servers: []string{dns.Addr()}, Timeout: timeout, Allow: loopback})
+	r, err := mx.New(mx.Config{Servers: []string{dns.Addr()}, Timeout: timeout, Allow: loopback, Source: rand.NewPCG(1, 2)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +109,7 @@ func open(t *testing.T, dns *dnsstub.Server, shards *mailboxtest.Cluster, now fu
 			return err
 		},
 		Resolver: resolver, Policies: mtasts.New(mtasts.Config{Resolver: resolver, Allow: loopback, Now: now}), Client: cl, Now: now,
-		Metrics: NewMetrics(),
+		Metrics: NewMetrics(), Source: rand.NewPCG(1, 2),
 	}
 	change(&w.cfg)
 	w.run(1)

@@ -2,6 +2,7 @@ package outbound
 
 import (
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/covey-mail/covey/directory"
@@ -20,11 +21,30 @@ var retrySchedule = [...]time.Duration{
 	5 * time.Minute, 15 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 6 * time.Hour,
 }
 
-// backoff returns the delay after the given number of attempts, with ±20% jitter so that messages
-// that failed together are not retried together.
-func backoff(tries uint32) time.Duration {
-	p := retrySchedule[min(max(int(tries), 1), len(retrySchedule))-1]
-	return p*4/5 + rand.N(p*2/5)
+// A jitter varies delays by ±20%, so that messages that failed together are not retried together.
+type jitter struct {
+	mu   sync.Mutex // guards rand
+	rand *rand.Rand
+}
+
+// newJitter returns a jitter that takes its seed from source, or has a random one if source is nil.
+func newJitter(source rand.Source) *jitter {
+	seed := rand.Uint64
+	if source != nil {
+		seed = source.Uint64
+	}
+	return &jitter{rand: rand.New(rand.NewPCG(seed(), seed()))}
+}
+
+func (j *jitter) vary(delay time.Duration) time.Duration {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return delay*4/5 + time.Duration(j.rand.Int64N(int64(delay*2/5)))
+}
+
+// backoff returns the delay after the given number of attempts.
+func (j *jitter) backoff(tries uint32) time.Duration {
+	return j.vary(retrySchedule[min(max(int(tries), 1), len(retrySchedule))-1])
 }
 
 // scheduledTries returns the attempt count on which the backoff is based. It is capped at the
@@ -55,8 +75,7 @@ func maxBackoff(tries uint32) time.Duration {
 
 // siteBackoff returns how long a site is paused after the given number of consecutive connection
 // failures.
-func siteBackoff(failures int) time.Duration {
+func (j *jitter) siteBackoff(failures int) time.Duration {
 	const first, last = time.Minute, 30 * time.Minute
-	p := min(first<<min(failures-1, 10), last)
-	return p*4/5 + rand.N(p*2/5)
+	return j.vary(min(first<<min(failures-1, 10), last))
 }

@@ -29,6 +29,7 @@ const (
 type sender struct {
 	cfg      *Config
 	recorder *recorder
+	jitter   *jitter
 	work     sync.WaitGroup
 
 	stopping context.Context    // when done, no new work starts
@@ -56,7 +57,8 @@ type sender struct {
 
 func newSender(cfg *Config, r *recorder) *sender {
 	return &sender{
-		cfg: cfg, recorder: r, sites: recent.New[string, *site](maxSites), slowedSites: make(map[string]*site),
+		cfg: cfg, recorder: r, jitter: newJitter(cfg.Source),
+		sites: recent.New[string, *site](maxSites), slowedSites: make(map[string]*site),
 		pacers: make(map[pacerID]*pacer), idlePacers: recent.New[pacerID, *pacer](cacheSize), deferrals: make(map[covey.ShardID][]*job),
 		brokenTLS: recent.New[string, time.Time](cacheSize), alerted: recent.New[string, time.Time](cacheSize),
 		inFlight: make(map[covey.ShardID]map[recipientID]time.Time), lastContact: make(map[covey.ShardID]time.Time),
@@ -272,11 +274,11 @@ func (s *sender) retryDelay(m *storage.OutgoingMessage, to storage.OutgoingRecip
 	case to.Reply == overLimitReply:
 		return min(time.Duration(to.Tries)*overLimitDelay, maxOverLimitDelay)
 	case strings.HasPrefix(to.Reply, keptPrefix):
-		return min(backoff(to.Tries), memberRetryDelay)
+		return min(s.jitter.backoff(to.Tries), memberRetryDelay)
 	case (to.Forward.Member != 0 || to.Awaits() != 0 || to.ForApplication() || to.Reply == mailboxFullReply) && to.Tries > quickMemberRetries:
 		return memberRetryDelay
 	case s.cfg.Local(to.Domain), staysLocal(to) && s.cfg.localRouteOf(m, &to) != "":
 		return min(time.Duration(to.Tries)*5*time.Second, time.Minute)
 	}
-	return backoff(scheduledTries(m, to.Tries, now))
+	return s.jitter.backoff(scheduledTries(m, to.Tries, now))
 }

@@ -123,7 +123,7 @@ func (d *dispatcher) release(t *leaderTerm, node covey.NodeID, open []storage.Ou
 	}
 	due := func(a openAttempt) time.Time {
 		if m := messages[a.Message]; m != nil && a.Tries > 1 { // back off, in case this message crashes nodes
-			return now.Add(backoff(scheduledTries(m, a.Tries-1, time.Unix(a.Begun, 0))))
+			return now.Add(d.jitter.backoff(scheduledTries(m, a.Tries-1, time.Unix(a.Begun, 0))))
 		}
 		return now
 	}

@@ -83,7 +83,7 @@ func (s *sender) connectFailed(st *site, cause string) {
 		return
 	}
 	st.failures++
-	st.down.Until, st.cause = now.Add(siteBackoff(st.failures)), cause
+	st.down.Until, st.cause = now.Add(s.jitter.siteBackoff(st.failures)), cause
 	s.notePausedLocked(st)
 	s.deferPausedLocked(s.findPacerLocked(st.pacer), now)
 }

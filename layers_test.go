@@ -88,6 +88,7 @@ var layers = map[string]int{
 	"node/folder":                     7,
 	"node/internal":                   8,
 	"internal/admin/copytarget":       9,
+	"internal/admin/opstest":          9,
 	"internal/admin/audittext":        9,
 	"cmd/covey/internal/domainexport": 10,
 	"cmd/covey/internal/importer":     10,

@@ -11,6 +11,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/opstest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )
@@ -70,6 +72,21 @@ func TestNoAcknowledgedChangeIsLost(t *testing.T) {
 	}
 }
 
+func TestHelpersRepeatOnlyReads(t *testing.T) {
+	t.Parallel()
+	table := run(t, onlySMTP(config(t.TempDir()))).control
+	for _, name := range table.Operations() {
+		forReadOnly := table.May(control.Caller{Role: admin.ReadOnly}, name)
+		changesNothing := forReadOnly || slices.Contains(notRaced["changes nothing"], name)
+		if forReadOnly && !opstest.OnlyReads(name) {
+			t.Errorf("operation %s only reads: list it in opstest.OnlyReads", name)
+		}
+		if opstest.OnlyReads(name) && !changesNothing {
+			t.Errorf("operation %s changes something: remove it from opstest.OnlyReads", name)
+		}
+	}
+}
+
 // An adminRace collects changes, and runs them concurrently through three nodes.
 type adminRace struct {
 	t       *testing.T
@@ -125,22 +142,12 @@ func newRacedChange[Req, Resp any](r *adminRace, op ops.Op[Req, Resp], req Req, 
 		op:   string(op),
 		name: fmt.Sprintf("%s %.200s", op, text),
 		run: func(n *Node) error {
-			_, err := tryAvailable(r.t, n, op, req)
+			// While a leader changes, a request fails without any effect.
+			_, err := opstest.UntilAvailable(r.t.Context(), servertest.Timeout, func() (Resp, error) { return try(r.t, n, op, req) })
 			return err
 		},
 		stored: stored,
 	}
-}
-
-// tryAvailable repeats a request that had no effect because a leader was changing.
-func tryAvailable[Req, Resp any](t *testing.T, n *Node, op ops.Op[Req, Resp], req Req) (resp Resp, err error) {
-	for range 5 {
-		resp, err = try(t, n, op, req)
-		if !errors.Is(err, covey.Unavailable) {
-			break
-		}
-	}
-	return resp, err
 }
 
 // round runs the pending changes, and then their opposites. No change may be visible before it is
@@ -198,7 +205,7 @@ func (r *adminRace) catchUp() {
 // responds returns the condition that an object exists and that ok accepts it.
 func responds[Req, Resp any](r *adminRace, op ops.Op[Req, Resp], req Req, ok func(Resp) bool) condition {
 	return func(n *Node) bool {
-		resp, err := tryAvailable(r.t, n, op, req)
+		resp, err := opstest.UntilAvailable(r.t.Context(), servertest.Timeout, func() (Resp, error) { return try(r.t, n, op, req) })
 		if err != nil && !errors.Is(err, covey.NotFound) {
 			r.t.Errorf("%s %+v: %v", op, req, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/opstest"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/internal/testenv/servertest"
@@ -100,10 +101,11 @@ func addUsers(t *testing.T, n *Node) {
 	}
 }
 
-// call runs an operation through the admin socket; it must succeed.
+// call runs an operation through the admin socket; it must succeed. If the operation only reads, call
+// waits until its result is available and complete. Tests of those states use try.
 func call[Req, Resp any](t *testing.T, n *Node, op ops.Op[Req, Resp], req Req) Resp {
 	t.Helper()
-	resp, err := try(t, n, op, req)
+	resp, err := opstest.Call(t.Context(), string(op), servertest.Timeout, func() (Resp, error) { return try(t, n, op, req) })
 	if err != nil {
 		t.Fatalf("%s: %v", op, err)
 	}

@@ -62,7 +62,10 @@ func TestTraceAsksEveryNode(t *testing.T) {
 	if err := b.Stop(); err != nil {
 		t.Error(err)
 	}
-	got = call(t, a, ops.Trace, admin.TraceRequest{})
+	got, err = try(t, a, ops.Trace, admin.TraceRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
 	if len(got.Entries) != 2 || len(got.Silent) != 1 || got.Silent[0].Node != b.dataDir.ID.String() || got.Silent[0].Reason == "" {
 		t.Errorf("without the second node: %+v", got)
 	}

@@ -26,10 +26,12 @@ func withStoredMail(t *testing.T, replicas int) (c *Cluster, stored int64) {
 	return c, stored
 }
 
+var usageQuery = ops.DomainQuery{Only: []string{"example.org"}, Limit: 1, Usage: true}
+
+// domainUsage returns the first result, even if it is incomplete.
 func domainUsage(t *testing.T, n *Node) admin.DomainUsage {
 	t.Helper()
-	page := MustRun(t, n, ops.DomainSearch, ops.DomainQuery{Only: []string{"example.org"}, Limit: 1, Usage: true})
-	return *page.Domains[0].Usage
+	return *runOnce(t, n, ops.DomainSearch, usageQuery).Domains[0].Usage
 }
 
 func TestDomainUsageIsCompleteOrMarked(t *testing.T) {
@@ -40,13 +42,8 @@ func TestDomainUsageIsCompleteOrMarked(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				c, stored := withStoredMail(t, replicas)
 				for _, n := range c.Nodes() {
-					// A shard that has just moved is unreachable until the node learns its new leader.
-					var got admin.DomainUsage
-					c.WaitFor("the usage is complete", func() bool {
-						got = domainUsage(t, n)
-						return !got.Incomplete
-					})
-					if got.UsedBytes != stored {
+					got := MustRun(t, n, ops.DomainSearch, usageQuery).Domains[0].Usage
+					if got.UsedBytes != stored || got.Incomplete {
 						t.Errorf("node %d reports %+v, want %d bytes", n.number, got, stored)
 					}
 				}

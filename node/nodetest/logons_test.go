@@ -17,7 +17,7 @@ import (
 // sessions is what a node tells of a user's log-ins.
 func sessions(t *testing.T, n *Node, user string) admin.Sessions {
 	t.Helper()
-	return MustRun(t, n, ops.UserSessions, admin.SessionsRequest{Address: user})
+	return runOnce(t, n, ops.UserSessions, admin.SessionsRequest{Address: user})
 }
 
 // told is a list in short, in the order of the alphabet: protocol, number of the node,

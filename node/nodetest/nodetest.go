@@ -28,6 +28,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/admin/opstest"
 	"github.com/covey-mail/covey/internal/admin/settled"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/peer"
@@ -434,10 +435,11 @@ func (n *Node) PeerAddr() string { return n.Config.Listen.Peer[0] }
 // Logged reports whether the node's log contains text. The log is kept across restarts.
 func (n *Node) Logged(text string) bool { return strings.Contains(n.log.String(), text) }
 
-// Call runs an admin operation on a node and fails the test on error.
+// Call runs an admin operation on a node and fails the test on error. If the operation only reads, Call
+// waits until its result is available and complete. Tests of those states use Try or Run.
 func Call[Resp any](t testing.TB, n *Node, op string, req any) Resp {
 	t.Helper()
-	resp, err := Try[Resp](t.Context(), n, op, req)
+	resp, err := opstest.Call(t.Context(), op, waitTimeout, func() (Resp, error) { return Try[Resp](t.Context(), n, op, req) })
 	if err != nil {
 		t.Fatalf("%s on node %d: %v", op, n.number, err)
 	}

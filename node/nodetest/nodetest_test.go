@@ -66,6 +66,16 @@ func takesLong(t *testing.T) {
 	t.Parallel()
 }
 
+// runOnce is like MustRun, but returns a result that is marked as incomplete.
+func runOnce[Req, Resp any](t *testing.T, n *Node, op ops.Op[Req, Resp], req Req) Resp {
+	t.Helper()
+	resp, err := Run(t.Context(), n, op, req)
+	if err != nil {
+		t.Fatalf("%s on node %d: %v", op, n.number, err)
+	}
+	return resp
+}
+
 func notShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

@@ -41,7 +41,7 @@ func times(t *testing.T, n *Node, user, subject string) (count int) {
 
 func queued(t *testing.T, n *Node) admin.QueueAnswer {
 	t.Helper()
-	return MustRun(t, n, ops.QueueList, admin.QueueRequest{})
+	return runOnce(t, n, ops.QueueList, admin.QueueRequest{})
 }
 
 // A node dies between RCPT and the end of a message for its users and others: the

@@ -41,8 +41,8 @@ func TestRulesInACluster(t *testing.T) {
 	expect := func(matches int64, incomplete bool) {
 		t.Helper()
 		c.WaitFor(fmt.Sprintf("the list has %d matches, with incomplete = %v", matches, incomplete), func() bool {
-			list := nodetest.MustRun(t, nodes[0], ops.RuleList, admin.Empty{})
-			return len(list.Rules) == 2 && list.Rules[0].Matches == matches && list.Incomplete == incomplete
+			list, err := nodetest.Run(t.Context(), nodes[0], ops.RuleList, admin.Empty{})
+			return err == nil && len(list.Rules) == 2 && list.Rules[0].Matches == matches && list.Incomplete == incomplete
 		})
 	}
 	expect(3, false)

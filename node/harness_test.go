@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) {
 	// Nodes wait most of the time: for the disk, for a leader, for each other.
-	if err := flag.Set("test.parallel", "4"); err != nil {
+	if err := flag.Set("test.parallel", "8"); err != nil {
 		panic(err)
 	}
 	servertest.VerifyTestMain(m)

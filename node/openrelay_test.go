@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -184,7 +185,10 @@ func TestNoStrangerCanRelay(t *testing.T) {
 			var combine func(rest []admin.Route, kept []string)
 			combine = func(rest []admin.Route, kept []string) {
 				if len(rest) == 0 {
-					e.checkRelaying(kept)
+					allOrNone := len(kept) == len(e.routes) || len(kept) == 0
+					if allOrNone || !servertest.Quick() {
+						e.checkRelaying(kept)
+					}
 					return
 				}
 				combine(rest[1:], append(kept, rest[0].Kind))

@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/drop"
 	"github.com/covey-mail/covey/internal/mailrule"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/submission"
 )
@@ -238,8 +239,12 @@ func TestRulesOnEveryPath(t *testing.T) {
 	}
 	var cells []ruleCell
 	for direction, list := range paths {
-		for _, kind := range ruleKinds {
-			for _, action := range []mailrule.Action{mailrule.Reject, mailrule.Junk, mailrule.Allow, "log"} {
+		for i, kind := range ruleKinds {
+			actions := []mailrule.Action{mailrule.Reject, mailrule.Junk, mailrule.Allow, "log"}
+			if servertest.Quick() { // the kinds take turns
+				actions = actions[i%len(actions):][:1]
+			}
+			for _, action := range actions {
 				rule := mailrule.Rule{Name: fmt.Sprint(direction, "-", kind.name, "-", action), Direction: direction, Conditions: kind.Conditions, Action: action}
 				if action == "log" {
 					rule.Action, rule.LogOnly = mailrule.Reject, true

@@ -7,6 +7,7 @@ import (
 
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -149,14 +150,19 @@ var withoutAccount = slices.Concat(
 	},
 )
 
+// A quick run has every request for an ordinary account, every exception, and a sample of the rest.
 func TestEveryOperationInEveryAccountState(t *testing.T) {
 	t.Parallel()
-	for _, state := range stateTable {
+	for i, state := range stateTable {
 		t.Run(state.name, func(t *testing.T) {
 			t.Parallel()
 			f := newStateFixture(t)
 			results := state.results(t)
-			for _, r := range stateRequests {
+			for j, r := range stateRequests {
+				sampled := i == 0 || state.isException(r.name) || (i+j)%10 == 0
+				if servertest.Quick() && !sampled {
+					continue
+				}
 				t.Run(r.name, func(t *testing.T) { f.newCase(t, state, r).check(r, results[r.name]) })
 			}
 			if f.cases < len(stateRequests) { // only some were selected
@@ -194,6 +200,15 @@ type accountState struct {
 
 // stateExceptions maps the names of requests, separated by spaces, to their result.
 type stateExceptions map[string]stateResult
+
+func (s accountState) isException(request string) bool {
+	for names := range s.exceptions {
+		if slices.Contains(strings.Fields(names), request) {
+			return true
+		}
+	}
+	return false
+}
 
 // results returns the result of each request by its name.
 func (s accountState) results(t *testing.T) map[string]stateResult {

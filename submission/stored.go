@@ -11,12 +11,12 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/compose"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/message/unwrap"
 	"github.com/covey-mail/covey/internal/rawheader"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/webmail/display"
-	"github.com/covey-mail/covey/webmail/unwrap"
 )
 
 // A storedMessage is an open message, such as a draft or a copy in Sent. Its view must be closed.

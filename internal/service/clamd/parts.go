@@ -10,9 +10,9 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/message/unwrap"
 	"github.com/covey-mail/covey/internal/virus"
 	"github.com/covey-mail/covey/webmail/display"
-	"github.com/covey-mail/covey/webmail/unwrap"
 )
 
 const (

@@ -27,6 +27,7 @@ const FoldVersion = "4 " + unicode.Version + " " + norm.Version
 type Needle struct {
 	text          []byte // folded
 	ignoreAccents bool
+	bounds        Bounds
 }
 
 // NewNeedle returns the Needle for a UTF-8 string. It returns covey.TooBig for more than MaxNeedle
@@ -63,14 +64,20 @@ func (n *Needle) Bare() bool { return n.ignoreAccents }
 // In reports whether the needle occurs in s.
 func (n *Needle) In(s string) bool {
 	f := normalizer{ignoreAccents: n.ignoreAccents}
-	return len(n.text) == 0 || bytes.Contains(f.fold([]byte(s), true), n.text)
+	return n.Index(f.fold([]byte(s), true), 0) >= 0
 }
+
+// InReader reports whether the needle occurs in the text that r returns. Errors come from r.
+func (n *Needle) InReader(r io.Reader) (bool, error) { return n.inReader(r) }
 
 func (n *Needle) inReader(r io.Reader) (bool, error) {
 	if len(n.text) == 0 {
 		return true, nil
 	}
 	f := normalizer{ignoreAccents: n.ignoreAccents}
+	if n.bounds != 0 {
+		return n.boundedInReader(&f, r)
+	}
 	var seam []byte // the end of the previous read joined to the start of this one
 	return f.all(r, func(text []byte) bool {
 		start := text[:min(len(text), len(n.text)-1)]

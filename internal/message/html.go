@@ -24,6 +24,7 @@ type htmlReader struct {
 	quote byte   // in a tag: the quote that ends the current attribute value
 	value bool   // in a tag: the previous character was =
 	lines bool   // replace block-level tags with a line feed instead of a space
+	shown bool   // leave out what webmail does not display, such as the title
 }
 
 // ReadableText returns the text of a text part as UTF-8, with any HTML markup removed. The caller
@@ -193,9 +194,11 @@ func (h *htmlReader) tag(b []byte) []byte {
 			}
 		case c == '>':
 			h.state = htmlText
-			if name := string(h.word); name == "style" || name == "script" {
+			if name := string(h.word); name == "style" || name == "script" || h.shown && isUndisplayed(name) {
 				h.begin(htmlHidden)
 				h.until = "</" + name
+			} else if h.shown && !separatesWords(name) {
+				return b[i+1:]
 			} else if h.lines && !inline(name) {
 				h.buf = append(h.buf, '\n')
 			} else if !inline(name) {

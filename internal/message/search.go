@@ -154,6 +154,10 @@ type Region uint8
 const (
 	InHeader Region = iota // the message's own header
 	InBody                 // everything else
+
+	// These repeat the texts that a reader sees. Package visible returns them, and Texts does not.
+	InVisibleLabel // the subject, names, addresses and file names
+	InVisibleText  // the displayed text
 )
 
 // How Texts splits long text.

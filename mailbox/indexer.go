@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/message/visible"
 	"github.com/covey-mail/covey/mailbox/textindex"
 	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"
@@ -100,6 +101,7 @@ func (v *View) FindText(ctx context.Context, uids []storage.UIDRange, n *message
 	key := accountKey{v.key.shard, v.a.id}
 	found, err := x.index(key).Find(ctx, textindex.Query{
 		Mailbox: textindex.Mailbox{ID: box.ID, Validity: box.UIDValidity}, UIDs: uids, Needle: n.Folded(), Bare: n.Bare(), Scope: scope,
+		WordStart: n.Bounds()&message.WordStart != 0, WordEnd: n.Bounds()&message.WordEnd != 0,
 	})
 	switch {
 	case ctx.Err() != nil:
@@ -349,8 +351,17 @@ func (p *pass) texts(m *storage.Message, fn func(message.Region, []byte) bool) e
 	if err != nil {
 		return err
 	}
-	open := func() (io.ReaderAt, error) { return p.x.s.content(p.ctx, p.key.shard, m) }
-	return sum.Texts(message.Source{Prefix: len(m.Prefix), Open: open}, fn)
+	open := sync.OnceValues(func() (io.ReaderAt, error) { return p.x.s.content(p.ctx, p.key.shard, m) })
+	src := message.Source{Prefix: len(m.Prefix), Open: open}
+	more := true
+	err = sum.Texts(src, func(at message.Region, text []byte) bool {
+		more = fn(at, text)
+		return more
+	})
+	if err != nil || !more {
+		return err
+	}
+	return visible.Texts(sum, src, fn)
 }
 
 type storedIndex struct {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey/internal/message"
+	"github.com/covey-mail/covey/internal/message/visible"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/textindex"
 	"github.com/covey-mail/covey/mailbox/uidset"
@@ -197,11 +198,17 @@ func (m *Matcher) MatchSource(slot *Slot, msg *storage.Message, summary *message
 	}
 }
 
-// matchContent evaluates an opSummary or opText leaf.
+// matchContent evaluates an opSummary, opContent or opText leaf.
 func (q *Query) matchContent(summary *message.Summary, src message.Source) (bool, error) {
 	switch {
 	case q.op == opSummary:
 		return q.summary(summary), nil
+	case q.op == opContent:
+		return q.content(summary, src)
+	case q.scope == textindex.Visible:
+		return visible.Match(summary, src, q.text)
+	case q.scope == textindex.VisibleText:
+		return visible.MatchText(summary, src, q.text)
 	case q.scope == textindex.Header:
 		return summary.MatchHeader(src, q.field, q.text)
 	case q.scope == textindex.Body:

@@ -29,6 +29,7 @@ type Query struct {
 	mailbox  func(*storage.Mailbox) bool
 	metadata func(*storage.Message) bool
 	summary  func(*message.Summary) bool
+	content  func(*message.Summary, message.Source) (bool, error)
 
 	text  *message.Needle
 	scope textindex.Scope
@@ -45,6 +46,7 @@ const (
 	opMailbox
 	opMetadata
 	opSummary
+	opContent
 	opText
 )
 
@@ -126,6 +128,22 @@ func Body(text *message.Needle) *Query {
 // Text matches messages that contain text in their header or decoded body.
 func Text(text *message.Needle) *Query {
 	return &Query{op: opText, cost: costContent, text: text, scope: textindex.All}
+}
+
+// Visible matches messages that have text in what a reader sees: the subject, names, addresses, file names
+// and displayed text. The needle must ignore accents.
+func Visible(text *message.Needle) *Query {
+	return &Query{op: opText, cost: costContent, text: text, scope: textindex.Visible}
+}
+
+// VisibleText is like Visible, for the displayed text only.
+func VisibleText(text *message.Needle) *Query {
+	return &Query{op: opText, cost: costContent, text: text, scope: textindex.VisibleText}
+}
+
+// Content matches messages that satisfy a predicate which may read them.
+func Content(test func(*message.Summary, message.Source) (bool, error)) *Query {
+	return &Query{op: opContent, cost: costContent, content: test}
 }
 
 // NeedsSummary reports whether evaluating q may require message summaries.

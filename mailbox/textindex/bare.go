@@ -20,15 +20,31 @@ type bareSplitter struct {
 // split calls fn for each additional term of a folded text. The terms end in bareMark.
 func (s *bareSplitter) split(text []byte, fn func([]byte)) {
 	for word := range bytes.SplitSeq(text, []byte(" ")) {
-		s.word = message.StripAccents(append(s.word[:0], word...))
-		if bytes.Equal(s.word, word) || s.hasSameTerms(word) {
-			continue
-		}
-		split(s.word, func(term []byte) {
-			s.term = append(append(s.term[:0], term...), bareMark)
-			fn(s.term)
-		})
+		s.splitWord(word, fn)
 	}
+}
+
+// splitVisible calls fn for exactly the terms that the text has after stripping. Visible text is searched
+// only without accents, and there "nung" must not be found as a word of "rech-nung".
+func (s *bareSplitter) splitVisible(text []byte, fn func([]byte)) {
+	for word := range bytes.SplitSeq(text, []byte(" ")) {
+		if !s.splitWord(word, fn) {
+			split(word, fn)
+		}
+	}
+}
+
+// splitWord calls fn for the additional terms of a word, and reports whether stripping splits it differently.
+func (s *bareSplitter) splitWord(word []byte, fn func([]byte)) bool {
+	s.word = message.StripAccents(append(s.word[:0], word...))
+	if bytes.Equal(s.word, word) || s.hasSameTerms(word) {
+		return false
+	}
+	split(s.word, func(term []byte) {
+		s.term = append(append(s.term[:0], term...), bareMark)
+		fn(s.term)
+	})
+	return true
 }
 
 // hasSameTerms reports whether stripping the terms of word results in the terms of s.word.
@@ -51,4 +67,9 @@ func overlapsWhenBare(piece []byte) bool {
 	}
 	shared := slices.Clone(piece[len(piece)-message.PieceOverlap:])
 	return len(message.StripAccents(shared)) >= maxTerm
+}
+
+// endsAtWord reports whether a piece from a message.WordFolder has only whole words.
+func endsAtWord(piece []byte) bool {
+	return len(piece) < message.MaxPiece || piece[len(piece)-1] == ' '
 }

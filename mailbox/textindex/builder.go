@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"slices"
+
+	"github.com/covey-mail/covey/internal/message"
 )
 
 // Limits on the data that is collected in memory before it is written.
@@ -18,9 +20,16 @@ const (
 // An entry is a term in a builder's hash table.
 type entry struct {
 	hash, at uint32 // "at" is the term's offset in the arena
-	last     uint32 // the last row with this term, plus one
+	last     uint32 // index of the term's last occurrence, plus one
 	rows     uint32 // number of rows with this term
 	size     uint8
+}
+
+// An occurrence says that a message has a term.
+type occurrence struct {
+	entry   uint32
+	row     uint16 // less than maxRows
+	regions regionSet
 }
 
 // A builder collects the terms of messages until there are enough for a segment. Each message is a
@@ -29,11 +38,10 @@ type builder struct {
 	seed         maphash.Seed // random, to resist hash flooding
 	table        []uint32     // open addressing; holds indexes into entries, plus one
 	entries      []entry
-	arena        []byte   // the bytes of all terms
-	occurrences  []uint64 // entry index<<32 | row
-	rows         uint32   // number of finished messages
-	messageStart int      // len(occurrences) at the start of the current message
-	scratch      []byte
+	arena        []byte // the bytes of all terms
+	occurrences  []occurrence
+	rows         uint32 // number of finished messages
+	messageStart int    // len(occurrences) at the start of the current message
 	bare         bareSplitter
 }
 
@@ -44,17 +52,19 @@ func (b *builder) full() bool { return len(b.occurrences) >= maxOccurrences || b
 
 // add adds the terms of one piece of the current message's text. It returns false if the message
 // cannot be indexed, usually because it has too many terms, and must be rolled back.
-func (b *builder) add(text []byte, header bool) bool {
-	add := func(term []byte) {
-		if header {
-			b.scratch = append(append(b.scratch[:0], headerMark), term...)
-			term = b.scratch
-		}
-		b.term(term)
+func (b *builder) add(text []byte, at message.Region) bool {
+	region := regionSet(1) << at
+	add := func(term []byte) { b.term(term, region) }
+	var complete bool
+	if region&visibleRegions != 0 {
+		b.bare.splitVisible(text, add)
+		complete = endsAtWord(text)
+	} else {
+		split(text, add)
+		b.bare.split(text, add)
+		complete = overlapsWhenBare(text)
 	}
-	split(text, add)
-	b.bare.split(text, add)
-	return len(b.occurrences)-b.messageStart <= maxDistinct && overlapsWhenBare(text)
+	return complete && len(b.occurrences)-b.messageStart <= maxDistinct
 }
 
 // finish ends a message and returns its row.
@@ -67,7 +77,7 @@ func (b *builder) finish() uint32 {
 // rollBack discards the terms of the current, unfinished message.
 func (b *builder) rollBack() {
 	for _, o := range b.occurrences[b.messageStart:] {
-		e := &b.entries[o>>32]
+		e := &b.entries[o.entry]
 		e.rows--
 		e.last = 0
 	}
@@ -80,8 +90,8 @@ func (b *builder) reset() {
 	b.entries, b.arena, b.occurrences, b.rows, b.messageStart = b.entries[:0], b.arena[:0], b.occurrences[:0], 0, 0
 }
 
-// term records a term of the current message.
-func (b *builder) term(t []byte) {
+// term records that the current message has a term in a region.
+func (b *builder) term(t []byte, region regionSet) {
 	if 2*len(b.entries) >= len(b.table) {
 		b.grow()
 	}
@@ -98,11 +108,12 @@ func (b *builder) term(t []byte) {
 		if e.hash != h || string(b.bytes(e)) != string(t) {
 			continue
 		}
-		if e.last != b.rows+1 {
-			e.last = b.rows + 1
+		if int(e.last) <= b.messageStart {
 			e.rows++
-			b.occurrences = append(b.occurrences, uint64(n)<<32|uint64(b.rows))
+			b.occurrences = append(b.occurrences, occurrence{entry: n, row: uint16(b.rows)})
+			e.last = uint32(len(b.occurrences))
 		}
+		b.occurrences[e.last-1].regions |= region
 		return
 	}
 }
@@ -121,27 +132,51 @@ func (b *builder) grow() {
 	}
 }
 
-// each calls fn for each term in sorted order, with the rows that contain it.
-func (b *builder) each(fn func(term []byte, rows []uint32) error) error {
+// each calls fn for each set of regions and each term, in sorted order, with the rows that have the term in
+// exactly those regions.
+func (b *builder) each(fn func(regions regionSet, term []byte, rows []uint32) error) error {
+	order := b.sortedEntries()
+	next := make([]uint32, len(b.entries)) // where the entry's next occurrence goes
+	total := uint32(0)
+	for _, n := range order {
+		next[n] = total
+		total += b.entries[n].rows
+	}
+	sorted := make([]occurrence, total) // by term, and then by row
+	for _, o := range b.occurrences {
+		sorted[next[o.entry]] = o
+		next[o.entry]++
+	}
+	var rows []uint32
+	for regions := regionSet(1); regions <= allRegions; regions++ {
+		for i, o := range sorted {
+			if o.regions == regions {
+				rows = append(rows, uint32(o.row))
+			}
+			termContinues := i+1 < len(sorted) && sorted[i+1].entry == o.entry
+			if termContinues || len(rows) == 0 {
+				continue
+			}
+			if err := fn(regions, b.bytes(&b.entries[o.entry]), rows); err != nil {
+				return err
+			}
+			rows = rows[:0]
+		}
+	}
+	return nil
+}
+
+// sortedEntries returns the indexes of the entries in the order of their terms.
+func (b *builder) sortedEntries() []uint32 {
 	type key struct {
 		start uint64 // the first 8 bytes of the term, which usually decide the order
 		n     uint32
 	}
 	keys := make([]key, len(b.entries))
-	first := make([]uint32, len(b.entries)) // offset of each term's rows
-	total := uint32(0)
 	for n := range b.entries {
 		var start [8]byte
 		copy(start[:], b.bytes(&b.entries[n]))
 		keys[n] = key{binary.BigEndian.Uint64(start[:]), uint32(n)}
-		first[n] = total
-		total += b.entries[n].rows
-	}
-	rows := make([]uint32, total)
-	free := slices.Clone(first)
-	for _, o := range b.occurrences {
-		rows[free[o>>32]] = uint32(o)
-		free[o>>32]++
 	}
 	slices.SortFunc(keys, func(x, y key) int {
 		if x.start != y.start {
@@ -149,14 +184,9 @@ func (b *builder) each(fn func(term []byte, rows []uint32) error) error {
 		}
 		return bytes.Compare(b.bytes(&b.entries[x.n]), b.bytes(&b.entries[y.n]))
 	})
-	for _, k := range keys {
-		e := &b.entries[k.n]
-		if e.rows == 0 { // only in a message that was rolled back
-			continue
-		}
-		if err := fn(b.bytes(e), rows[first[k.n]:first[k.n]+e.rows]); err != nil {
-			return err
-		}
+	order := make([]uint32, len(keys))
+	for i, k := range keys {
+		order[i] = k.n
 	}
-	return nil
+	return order
 }

@@ -162,7 +162,7 @@ func TestSearchWhileUpdating(t *testing.T) {
 
 // TestPauseEnds: an update ends when it is told to, and leaves what was there.
 func TestPauseEnds(t *testing.T) {
-	letters := some(t, 300)
+	letters := some(t, 1200) // with enough terms for a pause
 	x := index(durabletest.NewDisk())
 	update(t, x, letters[:100], 100)
 	over := errors.New("over")

@@ -8,7 +8,11 @@
 //
 // To find part of a word, a search scans the term dictionary for that substring and takes the
 // union of the matching terms' lists. That result is exact. For a phrase, the index finds the
-// messages that contain all its words, and the caller must read those.
+// messages that contain all its words, and the caller must read those. The start of a word is found
+// in the same way, because a zero byte precedes each term.
+//
+// Each list also records where its messages have the term: in the header, in the body, or in what a reader
+// sees of them (see regions.go). So one index serves both IMAP and webmail.
 //
 // The index is derived data and may be deleted at any time. Everything read from it is checksummed.
 // An index that is corrupt or was built with other Unicode tables yields covey.Corrupt and should
@@ -69,6 +73,9 @@ type Query struct {
 	Needle  string             // the search text, folded (see message.Needle); Indexed must return true for it
 	Bare    bool               // ignore accents, which Needle must not contain; see message.FoldUnaccented
 	Scope   Scope
+
+	// These require a match to begin or end where a word does; see message.Bounds.
+	WordStart, WordEnd bool
 }
 
 // Found classifies the messages of a Query. A message that is not in any of the sets does not
@@ -110,8 +117,7 @@ func (x Index) Find(ctx context.Context, q Query) (Found, error) {
 
 // lookUp returns the zero-based rows that match and those that may match.
 func (x Index) lookUp(ctx context.Context, c *catalog, q Query) (sure, check rowSet, err error) {
-	p := planFor(q.Needle)
-	p.bare = q.Bare
+	p := planFor(q)
 	rows := newRowSet(c.rows())
 	if len(p.parts) == 0 {
 		for i := range rows {

@@ -11,15 +11,6 @@ import (
 // is checked when the messages are read.
 const maxParts = 6
 
-// A Scope selects the parts of a message to search.
-type Scope uint8
-
-const (
-	All    Scope = iota // the top-level header and the body
-	Header              // the top-level header
-	Body                // the body
-)
-
 // A plan describes the lookup of a needle: each part must occur in some term of the message.
 type plan struct {
 	parts [][]byte // a zero byte marks a required term boundary
@@ -27,11 +18,16 @@ type plan struct {
 	bare  bool     // ignore accents in terms
 }
 
-// planFor returns the plan for a folded needle. It has no parts if the needle contains only
-// separators.
-func planFor(needle string) plan {
-	t := []byte(needle)
-	var p plan
+// planFor returns the plan for a query. It has no parts if the needle contains only separators.
+func planFor(q Query) plan {
+	t := []byte(q.Needle)
+	if q.WordStart {
+		t = slices.Insert(t, 0, ' ')
+	}
+	if q.WordEnd {
+		t = append(t, ' ')
+	}
+	p := plan{bare: q.Bare}
 	for r, ok := next(t, 0); ok; r, ok = next(t, r.end) {
 		w := t[r.start:r.end]
 		if r.class == wide {
@@ -52,7 +48,7 @@ func planFor(needle string) plan {
 		}
 		p.parts = append(p.parts, part)
 	}
-	p.exact = len(p.parts) == 1 && len(bytes.Trim(p.parts[0], "\x00")) == len(t)
+	p.exact = len(p.parts) == 1 && len(bytes.Trim(p.parts[0], "\x00")) == len(q.Needle)
 	// Longer parts are usually more selective.
 	slices.SortStableFunc(p.parts, func(a, b []byte) int { return len(b) - len(a) })
 	p.parts = slices.CompactFunc(p.parts, bytes.Equal)
@@ -64,17 +60,12 @@ func planFor(needle string) plan {
 // may be spread over header and body.
 func (s *segment) lookUp(ctx context.Context, pg *page, p plan, scope Scope) (rowSet, error) {
 	sets := make([]rowSet, len(p.parts))
-	marked := make([][]byte, len(p.parts)) // the parts in the form used for header terms
-	for i, part := range p.parts {
+	for i := range sets {
 		sets[i] = newRowSet(s.rows)
-		marked[i] = part
-		if part[0] == 0 {
-			marked[i] = append([]byte{0, headerMark}, part[1:]...)
-		}
 	}
 	for i := range s.blocks {
 		k := &s.blocks[i]
-		if k.header && scope == Body || !k.header && scope == Header {
+		if k.regions&scope.regions() == 0 {
 			continue
 		}
 		if err := ctx.Err(); err != nil {
@@ -88,11 +79,7 @@ func (s *segment) lookUp(ctx context.Context, pg *page, p plan, scope Scope) (ro
 				return nil, err
 			}
 		}
-		parts := p.parts
-		if k.header {
-			parts = marked
-		}
-		for n, part := range parts {
+		for n, part := range p.parts {
 			if err := s.find(pg, part, sets[n]); err != nil {
 				return nil, err
 			}

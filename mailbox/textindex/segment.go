@@ -19,23 +19,23 @@ import (
 //
 //	blocks      each with terms, groups and posting lists
 //	messages    16 bytes each: body ID, checksum of the prefix, zero padding
-//	directory   message count, checksum of the messages, block count; then for each block a header
-//	            flag, the lengths of its three parts, and the checksum of the first two
+//	directory   message count, checksum of the messages, block count; then for each block its
+//	            regions, the lengths of its three parts, and the checksum of the first two
 //	trailer     magic, version, length and checksum of the directory, checksum of the trailer
 //
-// A block's terms are sorted, with a zero byte before each and after the last, so they can be
+// Blocks are sorted by their regions. A block's terms are sorted, with a zero byte before each and after the last, so they can be
 // scanned as one string. A group entry covers 64 terms. It holds their offset in the terms, the
 // offset of their posting lists, and the checksum of those lists (see postings.go).
 const (
 	segmentMagic   = "CoveyTxt"
-	segmentVersion = 1
+	segmentVersion = 2
 	trailerSize    = 8 + 4*4
 	messageSize    = 16
 	groupSize      = 12 // bytes per group entry
 	groupTerms     = 64
 
-	headerMark = 1 // prefix of terms that come from a header
-	bareMark   = 2 // suffix of terms that only a search without accents uses; see bareSplitter
+	continuationMark = 1 // prefix of the later windows of a long word
+	bareMark         = 2 // suffix of terms that only a search without accents uses; see bareSplitter
 
 	// Sizes at which a block ends. The last posting list may exceed them.
 	blockTerms = 64 << 10
@@ -60,7 +60,7 @@ type messageKey struct {
 
 // A block describes one block of the file, as listed in the segment's directory.
 type block struct {
-	header               bool
+	regions              regionSet // where the messages in its lists have its terms
 	at                   int64
 	terms, groups, lists uint32 // sizes in bytes
 	sum                  uint32 // covers terms and groups
@@ -129,7 +129,8 @@ func (s *segment) decodeDirectory(b []byte, size int64) error {
 	s.blocks = make([]block, r.Count(8))
 	for i := range s.blocks {
 		k := &s.blocks[i]
-		k.header, k.at = r.Bool(), s.at
+		k.regions = regionSet(r.Byte())
+		k.at = s.at
 		terms, groups, lists := r.Uint(), r.Uint(), r.Uint()
 		if k.sum = r.Uint32(); terms > 2*blockTerms || groups > 2*blockTerms || groups%groupSize != 0 || lists > maxLists {
 			r.Fail("block too long")

@@ -1,8 +1,9 @@
 package textindex
 
 import (
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/covey-mail/covey/internal/message"
 )
 
 // A long word is indexed as overlapping windows. Each is maxTerm bytes long and starts "stride"
@@ -13,7 +14,7 @@ const (
 )
 
 // splitVersion must change whenever the way text is split into terms changes.
-const splitVersion = "2"
+const splitVersion = "3"
 
 // A class determines how a character is indexed.
 type class uint8
@@ -21,13 +22,14 @@ type class uint8
 const (
 	separator class = iota // not indexed
 	letter                 // letters, marks and digits, which form words
+	jamo                   // Korean letters, which form terms of their own so that "DHL에서" has the word DHL
 	wide                   // scripts without word spacing, and everything from U+2E80; indexed as pairs
 )
 
 // shortClasses is a lookup table for characters of one or two UTF-8 bytes.
 var shortClasses = func() (t [0x800]class) {
 	for i := range t {
-		if unicode.In(rune(i), unicode.L, unicode.M, unicode.N) {
+		if message.IsWordRune(rune(i)) {
 			t[i] = letter
 		}
 	}
@@ -44,9 +46,11 @@ func classify(t []byte) (class, int) {
 	}
 	r, n := utf8.DecodeRune(t)
 	switch {
-	case r >= 0x2E80, r >= 0xE00 && r < 0x10A0, r >= 0x1780 && r < 0x1800: // Chinese, Japanese, Korean; Thai to Burmese; Khmer
+	case message.IsUnspaced(r):
 		return wide, n
-	case unicode.In(r, unicode.L, unicode.M, unicode.N):
+	case message.IsJamo(r):
+		return jamo, n
+	case message.IsWordRune(r):
 		return letter, n
 	}
 	return separator, n
@@ -86,11 +90,21 @@ func split(t []byte, fn func([]byte)) {
 		if w := t[r.start:r.end]; r.class == wide {
 			pairs(w, fn)
 		} else {
-			for ; len(w) > maxTerm; w = w[stride:] {
-				fn(w[:maxTerm])
-			}
-			fn(w)
+			windows(w, fn)
 		}
+	}
+}
+
+// windows calls fn with a word, or with the windows of a long one. All windows but the first start with
+// continuationMark, so that they are not taken for the start of a word.
+func windows(w []byte, fn func([]byte)) {
+	fn(w[:min(len(w), maxTerm)])
+	var term []byte
+	for len(w) > maxTerm {
+		w = w[stride:]
+		term = append(term[:0], continuationMark)
+		term = append(term, w[:min(len(w), maxTerm)]...)
+		fn(term)
 	}
 }
 

@@ -162,7 +162,8 @@ type Message struct {
 	Body    covey.BodyID
 	Prefix  []byte // the recipient's header lines
 
-	// Texts calls fn with each of the message's texts until fn returns false; see message.Summary.
+	// Texts calls fn with each of the message's texts until fn returns false; see message.Summary
+	// and visible.Texts.
 	// It is not called if a copy of the message is already indexed. If it fails, the message stays
 	// unindexed.
 	Texts func(fn func(message.Region, []byte) bool) error
@@ -262,7 +263,7 @@ func (u *Update) open(info segmentInfo) (*segment, error) {
 func (u *Update) index(m Message) (row uint32, ok bool) {
 	withinLimit := true
 	err := m.Texts(func(at message.Region, text []byte) bool {
-		withinLimit = u.b.add(text, at == message.InHeader)
+		withinLimit = u.b.add(text, at)
 		return withinLimit
 	})
 	if err != nil || !withinLimit {
@@ -324,13 +325,13 @@ func (u *Update) newSegment() error {
 		return err
 	}
 	n := 0
-	err = u.b.each(func(term []byte, rows []uint32) error {
+	err = u.b.each(func(regions regionSet, term []byte, rows []uint32) error {
 		if n++; n%1024 == 0 {
 			if err := u.pause(); err != nil {
 				return err
 			}
 		}
-		return w.add(term, rows)
+		return w.add(regions, term, rows)
 	})
 	if err := u.finish(w, u.added, err); err != nil {
 		return err

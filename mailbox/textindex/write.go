@@ -2,6 +2,7 @@ package textindex
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"os"
@@ -14,8 +15,8 @@ import (
 // log never waits behind a large fsync of an index.
 const syncInterval = 1 << 20
 
-// A writer writes a segment file. Terms must be added in ascending order. Errors are sticky and are
-// returned by finish.
+// A writer writes a segment file. Terms must be added in ascending order of their regions, and then of
+// their bytes. Errors are sticky and are returned by finish.
 type writer struct {
 	file   durable.File
 	rows   uint32
@@ -25,6 +26,7 @@ type writer struct {
 	blocks []block
 
 	// The current block.
+	regions              regionSet
 	terms, groups, lists []byte
 	count, group         int    // number of terms; offset of the last group's lists
 	scratch              []byte // for merge
@@ -39,10 +41,11 @@ func newWriter(fs durable.FS, name string, rows uint32) (*writer, error) {
 }
 
 // add writes a term and its rows.
-func (w *writer) add(term []byte, rows []uint32) error {
-	if len(w.terms) >= blockTerms || len(w.lists) >= blockLists || w.count > 0 && (w.terms[1] == headerMark) != (term[0] == headerMark) {
+func (w *writer) add(regions regionSet, term []byte, rows []uint32) error {
+	if len(w.terms) >= blockTerms || len(w.lists) >= blockLists || regions != w.regions {
 		w.flush()
 	}
+	w.regions = regions
 	if w.count%groupTerms == 0 {
 		w.endGroup()
 		w.group = len(w.lists)
@@ -69,8 +72,8 @@ func (w *writer) flush() {
 	}
 	w.endGroup()
 	k := block{
-		header: w.terms[1] == headerMark,
-		terms:  uint32(len(w.terms) + 1), groups: uint32(len(w.groups)), lists: uint32(len(w.lists)),
+		regions: w.regions,
+		terms:   uint32(len(w.terms) + 1), groups: uint32(len(w.groups)), lists: uint32(len(w.lists)),
 	}
 	w.terms = append(append(w.terms, 0), w.groups...)
 	k.sum = checksum(w.terms)
@@ -105,7 +108,7 @@ func (w *writer) finish(keys []messageKey) (size int64, err error) {
 	dir := binary.LittleEndian.AppendUint32(wire.AppendUint(nil, uint64(w.rows)), checksum(b))
 	dir = wire.AppendUint(dir, uint64(len(w.blocks)))
 	for _, k := range w.blocks {
-		dir = wire.AppendBool(dir, k.header)
+		dir = append(dir, byte(k.regions))
 		for _, n := range [...]uint32{k.terms, k.groups, k.lists} {
 			dir = wire.AppendUint(dir, uint64(n))
 		}
@@ -159,6 +162,14 @@ func (c *cursor) step() error {
 	}
 }
 
+// compare orders the cursor's term and another one as a segment does.
+func (c *cursor) compare(regions regionSet, term []byte) int {
+	if c.page.block.regions != regions {
+		return cmp.Compare(c.page.block.regions, regions)
+	}
+	return bytes.Compare(c.term, term)
+}
+
 func (c *cursor) load() error {
 	k := &c.s.blocks[c.next]
 	c.next++
@@ -204,17 +215,18 @@ func merge(w *writer, segments []*segment, moved [][]uint32, pause func() error)
 	}
 	var rows []uint32
 	for n := 1; len(active) > 0; n++ {
-		smallest := active[0].term
+		first := active[0]
 		for _, c := range active[1:] {
-			if bytes.Compare(c.term, smallest) < 0 {
-				smallest = c.term
+			if c.compare(first.page.block.regions, first.term) < 0 {
+				first = c
 			}
 		}
-		w.scratch = append(w.scratch[:0], smallest...) // advancing a cursor invalidates its term
+		regions := first.page.block.regions
+		w.scratch = append(w.scratch[:0], first.term...) // advancing a cursor invalidates its term
 		rows = rows[:0]
 		next := active[:0]
 		for _, c := range active {
-			if bytes.Equal(c.term, w.scratch) {
+			if c.compare(regions, w.scratch) == 0 {
 				rows = append(rows, c.rows...)
 				if err := c.step(); err != nil {
 					return err
@@ -225,7 +237,7 @@ func merge(w *writer, segments []*segment, moved [][]uint32, pause func() error)
 			}
 		}
 		active = next
-		if err := w.add(w.scratch, rows); err != nil {
+		if err := w.add(regions, w.scratch, rows); err != nil {
 			return err
 		}
 		if n%1024 == 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/calendar/imip"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/service/mailquery"
+	"github.com/covey-mail/covey/internal/message/visible"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox/conversation"
 	"github.com/covey-mail/covey/storage"
@@ -75,10 +75,10 @@ func subjectAndPreview(sum *message.Summary) (subject, preview string) {
 	return strings.Clone(textclean.Line(sum.Header.SubjectText(), maxSubject)), strings.Clone(textclean.Line(sum.Preview, message.MaxPreview))
 }
 
-// briefHasFiles is like mailquery.HasFiles, for a summary from message.DecodeBrief. Such a summary omits the
+// briefHasFiles is like visible.HasFiles, for a summary from message.DecodeBrief. Such a summary omits the
 // MIME structure of a message with hundreds of parts, which is assumed to have attachments.
 func briefHasFiles(sum *message.Summary) bool {
-	return sum.Root == nil || mailquery.HasFiles(sum.Root, 0)
+	return sum.Root == nil || visible.HasFiles(sum.Root)
 }
 
 // summaries calls fn for each of the given messages that still exists, with its summary.

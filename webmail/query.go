@@ -21,7 +21,9 @@ type query struct {
 	match      *search.Query
 	folders    []mailquery.FolderTerm
 	highlights highlights
-	grouped    bool // one result per conversation
+	inside     string   // see mailquery.Query.InsideWords
+	unknown    []string // see mailquery.Query.UnknownOperators
+	grouped    bool     // one result per conversation
 }
 
 // missingFolder returns the first folder name in the query that does not exist, or "" if all exist.
@@ -68,5 +70,7 @@ func parseQuery(lang *i18n.Language, s string, now time.Time, isOwn func(covey.A
 	}
 	q.match = parsed.Match
 	q.folders = parsed.Folders
+	q.inside = parsed.InsideWords
+	q.unknown = parsed.UnknownOperators
 	return q, nil
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSearchFindsVisibleWords(t *testing.T) {
-	s := newSite(t)
+	s := newSearchSite(t)
 	s.keep("INBOX", `From: Siobhán O’Neill <so@example.net>
 Subject: Wanted A–Z
 Content-Type: multipart/mixed; boundary=b

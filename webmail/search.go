@@ -42,6 +42,10 @@ type searchPage struct {
 	Scope       string    // the messages searched, if the results span several pages; see scopeText
 	Found       int       // results on all pages
 	More        bool      // Found is only a lower bound
+	InsideURL   string    // the same search with matches inside words; empty if it would find no more
+	Widened     bool      // nothing matched the typed query, so Text is the one with matches inside words
+	Unknown     []string  // words before a colon that are not operators
+	inside      string    // the query of InsideURL
 	First, Last int       // the numbers of the results shown, from 1; 0 if unknown or if there is only one page
 }
 
@@ -60,10 +64,14 @@ func (p *searchPage) Count(lang *i18n.Language) string {
 // on the page.
 func (v searchHandler) showSearch() error {
 	text, after := strings.TrimSpace(v.r.FormValue("q")), v.r.FormValue("after")
-	page := listPage{Label: v.lang.T("title::Search"), Here: href("/search", "q", text, "after", after), Search: &searchPage{Text: text}}
+	page := v.newResultsPage(text, after)
 	data := pageData{name: "list", Title: page.Label}
 	status, userErr := http.StatusOK, userError{}
-	if err := v.fillSearch(&page, after); errors.As(err, &userErr) {
+	err := v.fillSearch(&page, after)
+	if err == nil && after == "" {
+		err = v.widenIfEmpty(&page)
+	}
+	if errors.As(err, &userErr) {
 		status, page.Search.Error = userErr.Status, userErr.Text
 	} else if err != nil {
 		return err
@@ -72,6 +80,36 @@ func (v searchHandler) showSearch() error {
 	}
 	data.Page = page
 	return v.render(status, "", data)
+}
+
+func (v searchHandler) newResultsPage(text, after string) listPage {
+	return listPage{Label: v.lang.T("title::Search"), Here: href("/search", "q", text, "after", after), Search: &searchPage{Text: text}}
+}
+
+// widenIfEmpty replaces an empty page with the matches inside words, if there are any. The new page has the
+// query with asterisks in its links and its form, so that "Select all" acts on what it shows.
+//
+// A page that follows an action stays empty. After deleting all results for "rent", a list of messages that
+// say "current" would look like the ones that are left to delete.
+func (v searchHandler) widenIfEmpty(page *listPage) error {
+	_, err := v.r.Cookie(noticeCookieOf(v.r))
+	followsAction := err == nil
+	isEmpty := len(page.Rows) == 0 && page.Older == ""
+	if !isEmpty || followsAction || page.Search.inside == "" {
+		return nil
+	}
+	wide := v.newResultsPage(page.Search.inside, "")
+	if err := v.fillSearch(&wide, ""); err != nil {
+		return err
+	}
+	switch {
+	case len(wide.Rows) > 0:
+		wide.Search.Widened = true
+		*page = wide
+	case wide.Older == "":
+		page.Search.InsideURL = ""
+	}
+	return nil
 }
 
 // parse parses a query for the current user. It returns nil if the query is empty.
@@ -136,6 +174,11 @@ func (v searchHandler) fillSearch(page *listPage, after string) error {
 	if len(q.folders) == 0 {
 		page.Search.AnywhereURL = href("/search", "q", "in:anywhere "+page.Search.Text)
 	}
+	if q.inside != "" {
+		page.Search.inside = q.inside
+		page.Search.InsideURL = href("/search", "q", q.inside)
+	}
+	page.Search.Unknown = q.unknown
 	s, err := v.start(q, nil)
 	if err != nil {
 		return err

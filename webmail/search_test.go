@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/testenv/samplemail"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/mailbox/search"
@@ -25,7 +26,7 @@ import (
 
 // What a search had no time to look at is left to another one, to which the browser is led.
 func TestSearchInPieces(t *testing.T) {
-	s := newSite(t)
+	s := newSearchSite(t)
 	s.bulkSearchTimeout = 0 // enough for one batch
 	mail := s.mail.Service.Account(s.alice.ID, s.alice.Shard, 0)
 	const all = search.BatchSize + 20
@@ -97,11 +98,12 @@ func TestSearchWithAnIndex(t *testing.T) {
 			text := fmt.Sprintf("From: Writer%dx <w@example.net>\r\nSubject: Report %dy\r\n\r\nabout word%dz in Grüße%[3]dz\r\n", i%5, i%7, i%11)
 			put(t, v, []string{"INBOX", "Archive", "Sent"}[i%3], text, []covey.SystemFlags{0, covey.Seen}[i%2])
 		}
+		put(t, v, "INBOX", samplemail.Unrelated(), 0)
 		queries := []string{
 			"word3z", "from:writer2x word3z", "word3z OR from:writer4x", "(word3z subject:1y) OR (word4z from:writer1x is:unread)", "{word1z word2z} subject:2y",
 			"in:sent word5z OR word6z", "{(word1z word2z) (word3z 3y)}", "word1z word2z",
 			"word3z -from:writer2x", "-word1z subject:2y", "in:sent word5z -(word5z subject:1y)", "-{word1z word2z word3z word4z} is:unread",
-			"grusse3z", "-GRÜßE4z from:writer1x",
+			"grusse3z", "-GRÜßE4z from:writer1x", "*ord3z", "ord3z OR bark", "body:report OR body:word2z", "transfer",
 		}
 		run := func(text string) ([]storage.Located, int) {
 			q, err := parseAtNoon(text)
@@ -134,7 +136,7 @@ func TestSearchWithAnIndex(t *testing.T) {
 
 // From one hit people go on to the next, and find the row of each again. Those of one conversation are on one page.
 func TestNextHit(t *testing.T) {
-	s := newSite(t)
+	s := newSearchSite(t)
 	const all = pageRows + 5
 	for i := range all {
 		folder := []string{"INBOX", "Archive"}[i%2]
@@ -169,7 +171,7 @@ func TestNextHit(t *testing.T) {
 
 // Who leaves accents out finds words with them, and the other way round.
 func TestSearchWithoutAccents(t *testing.T) {
-	s := newSite(t)
+	s := newSearchSite(t)
 	s.keep("INBOX", "From: =?utf-8?q?J=C3=BCrgen_M=C3=BCller?= <jm@example.net>\nSubject: One\nContent-Type: text/plain; charset=utf-8\n\nKöln, Hauptstraße\n")
 	s.keep("INBOX", "From: Jurgen Muller <jm@example.net>\nSubject: Two\n\nKoln, Hauptstrasse\n")
 	for _, q := range []string{"koln", "Köln", "hauptstrasse", "HAUPTSTRAßE", "from:muller", "from:müller"} {
@@ -179,7 +181,7 @@ func TestSearchWithoutAccents(t *testing.T) {
 
 // The user is somebody to look for, by any address; and so is the name of a file.
 func TestSearchMe(t *testing.T) {
-	s := newSite(t)
+	s := newSearchSite(t)
 	s.keep("INBOX", "From: Melanie <melanie@example.net>\nTo: Alice+boats@Example.org\nSubject: One\n\nx\n")
 	s.keep("Sent", "From: alice@example.org\nTo: melanie@example.net\nSubject: Two\nMIME-Version: 1.0\nContent-Type: multipart/mixed; boundary=b\n\n--b\n\nx\n"+
 		"--b\nContent-Type: application/pdf; name=Plan.pdf\n\nx\n--b--\n")

@@ -1,6 +1,7 @@
 package webmail
 
 import (
+	"cmp"
 	"html/template"
 	"io"
 	"slices"
@@ -9,7 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/service/mailquery"
+	"github.com/covey-mail/covey/internal/message/visible"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/search"
@@ -22,8 +23,7 @@ import (
 // preview.
 const (
 	passageTimeout = 500 * time.Millisecond // per page
-	maxPassageRaw  = 256 << 10              // bytes per message, as stored
-	maxPassageText = 64 << 10               // bytes per part, after decoding
+	maxPassageText = 64 << 10               // bytes per message, after decoding
 )
 
 // highlights holds the search terms to mark, by where they apply.
@@ -98,9 +98,11 @@ func (b *resultRows) highlight(r *row, view *mailbox.View, m *storage.Message) {
 	r.Names, r.Marked.Names = firstMarked(slices.Concat(names, b.terms.anywhere), r.Names, match.Names)
 	r.Subject, r.Marked.Subject = firstMarked(slices.Concat(b.terms.subject, b.terms.anywhere), r.Subject, match.Subject)
 	if hidden := b.terms.anywhere.Missing(r.Names, r.Subject); len(hidden) > 0 {
-		if passage := b.passage(view, m, hidden); passage != "" {
-			r.Preview = passage
+		passage := hidden.Passage(r.Preview)
+		if passage == "" {
+			passage = b.passage(view, m, hidden)
 		}
+		r.Preview = cmp.Or(passage, r.Preview)
 	}
 	r.Marked.Preview = b.terms.anywhere.HTML(r.Preview)
 }
@@ -165,58 +167,21 @@ func (b *resultRows) passage(view *mailbox.View, m *storage.Message, terms highl
 	if err != nil {
 		return ""
 	}
-	_, preview := subjectAndPreview(sum)
-	if passage := terms.Passage(preview); passage != "" || sum.Root == nil || b.reading > passageTimeout {
-		return passage
+	if sum.Root == nil || b.reading > passageTimeout {
+		return ""
 	}
 	start := time.Now()
 	defer func() { b.reading += time.Since(start) }()
-	src := view.Source(b.v.r.Context(), m)
-	left := int64(maxPassageRaw)
-	for _, p := range textParts(sum.Root, 0) {
-		if left == 0 {
-			break
-		}
-		size := min(p.BodySize, left)
-		left -= size
-		text, err := readText(src, p, size)
-		if err != nil {
-			b.v.s.log.Debug("cannot read the matching passage", "err", err)
-			break
-		}
-		if passage := terms.Passage(text); passage != "" {
-			return textclean.Line(passage, len(passage))
-		}
-	}
-	return ""
-}
-
-// textParts returns the plain text and HTML parts of a message, including those of attached messages.
-func textParts(p *message.Part, depth int) (parts []*message.Part) {
-	switch {
-	case p.Media == "text/plain", p.Media == "text/html":
-		return []*message.Part{p}
-	case depth == mailquery.MaxAttachmentDepth:
-	case p.Message != nil:
-		return textParts(p.Message.Root, depth+1)
-	default:
-		for _, child := range p.Parts {
-			parts = append(parts, textParts(child, depth+1)...)
-		}
-	}
-	return parts
-}
-
-// readText returns the first size bytes of a text part as one line of plain text.
-func readText(src message.Source, p *message.Part, size int64) (string, error) {
-	content, err := src.Open()
+	passage := ""
+	left := int64(maxPassageText)
+	_, err = visible.EachText(sum, view.Source(b.v.r.Context(), m), func(r io.Reader) (bool, error) {
+		text, err := io.ReadAll(io.LimitReader(r, left))
+		left -= int64(len(text))
+		passage = terms.Passage(strings.Join(strings.Fields(string(text)), " "))
+		return passage != "" || left == 0, err
+	})
 	if err != nil {
-		return "", err
+		b.v.s.log.Debug("cannot read the matching passage", "err", err)
 	}
-	body, known := message.NewTransferReader(io.NewSectionReader(content, int64(src.Prefix)+p.BodyOffset(), size), p.Encoding)
-	if !known {
-		return "", nil
-	}
-	text, err := io.ReadAll(io.LimitReader(p.ReadableText(body), maxPassageText))
-	return strings.Join(strings.Fields(string(text)), " "), err
+	return textclean.Line(passage, len(passage))
 }

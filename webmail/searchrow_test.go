@@ -25,7 +25,7 @@ func checkboxes(page, name string) (values []string) {
 }
 
 func TestSearchHighlights(t *testing.T) {
-	s := newSite(t)
+	s := newSearchSite(t)
 	s.keep("INBOX", "From: =?utf-8?q?J=C3=BCrgen?= <j@example.net>\nSubject: <b>Boats</b> & trains\n\nThe boat of Jurgen\n")
 	s.shows("/search?q=jurgen+BOAT", "1 result<", "<mark>Jürgen</mark>", "&lt;b&gt;<mark>Boat</mark>s&lt;/b&gt; &amp; trains", "The <mark>boat</mark> of <mark>Jurgen</mark>")
 	s.shows("/search?q=subject:boat", "<mark>Boat</mark>", "-<mark>boat</mark>")
@@ -38,7 +38,7 @@ func TestSearchHighlights(t *testing.T) {
 
 // A conversation is listed once, even if its matches are pages apart.
 func TestSearchListsConversations(t *testing.T) {
-	s := newSite(t)
+	s := newSearchSite(t)
 	const all = pageRows + 3
 	for i := range all {
 		s.keep("INBOX", fmt.Sprintf("Subject: Boat %d\nMessage-ID: <%[1]d@x>\n\nx\n", i))
@@ -81,7 +81,7 @@ func (s *site) wantFolders(want map[string]uint32) {
 }
 
 func TestSearchActsOnConversations(t *testing.T) {
-	s := newSite(t)
+	s := newSearchSite(t)
 	s.keep("INBOX", "From: bob@example.net\nSubject: Boat\nMessage-ID: <1@x>\n\nx\n")
 	s.keep("Sent", "From: alice@example.org\nSubject: Re: Boat\nReferences: <1@x>\n\ntickets\n")
 	s.keep("INBOX", "From: bob@example.net\nSubject: Re: Boat\nReferences: <1@x>\n\nx\n")

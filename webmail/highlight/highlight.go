@@ -87,14 +87,14 @@ func (t Terms) find(text string, limit int) []span {
 	}
 	var matches []span // in folded
 	for _, n := range t {
-		term := []byte(n.Folded())
-		for at, left := 0, limit; len(term) > 0 && left != 0; left-- {
-			i := bytes.Index(folded[at:], term)
-			if i < 0 {
+		size := len(n.Folded())
+		for at, left := 0, limit; size > 0 && left != 0; left-- {
+			start := n.Index(folded, at)
+			if start < 0 {
 				break
 			}
-			at += i + len(term)
-			matches = append(matches, span{at - len(term), at})
+			at = start + size
+			matches = append(matches, span{start, at})
 		}
 	}
 	slices.SortFunc(matches, func(a, b span) int { return cmp.Compare(a.start, b.start) })

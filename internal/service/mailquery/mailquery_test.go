@@ -57,10 +57,10 @@ func TestStrictMatches(t *testing.T) {
 		`from:ann@example.org`:           "ann",
 		`from:<ANN@example.org>`:         "ann",
 		`from:"Bob <ann@example.org>"`:   "ann",
-		`from:(ann@example.org OR joa)`:  "ann prefix",
+		`from:(ann@example.org OR joan)`: "ann prefix",
 		`-from:ann@example.org`:          "suffix prefix name",
 		`from:ann@example`:               "",
-		`from:@example.org`:              "ann suffix prefix name",
+		`from:@example.org`:              "ann prefix",
 		`from:eve@xn--bcher-kva.example`: "name",
 		`from:eve@BÜCHER.example`:        "name",
 		`-from:eve@bücher.example`:       "ann suffix prefix",
@@ -93,7 +93,7 @@ func TestStrictMatches(t *testing.T) {
 
 func TestLenientMatches(t *testing.T) {
 	for text, want := range map[string]string{
-		`from:ann@example.org`:          "ann suffix prefix name",
+		`from:ann@example.org`:          "ann suffix name",
 		`message-id:One@x.example`:      "ann",
 		`message-id:<> message-id: re:`: "ann",
 	} {
@@ -151,7 +151,7 @@ func TestDatesUseTheZone(t *testing.T) {
 	}
 }
 
-// Except for full addresses, a query that the strict mode accepts means the same as in webmail.
+// A query that the strict mode accepts selects no more than in webmail, unless it has a full address.
 func FuzzStrict(f *testing.F) {
 	f.Add(`from:(ann OR {b c}) -subject:"re: plan" message-id:<a> newer_than:2d`)
 	for _, queries := range rejected {
@@ -166,8 +166,12 @@ func FuzzStrict(f *testing.F) {
 		if errLenient != nil || lenient.Match == nil || strict.Match == nil {
 			t.Fatalf("strict %+v; lenient %+v, error %v", strict, lenient, errLenient)
 		}
-		if got, want := matching(t, strict), matching(t, lenient); !strings.Contains(s, "@") && !slices.Equal(got, want) {
+		if got, want := matching(t, strict), matching(t, lenient); !strings.Contains(s, "@") && !isSubset(got, want) {
 			t.Errorf("strict matches %q, lenient %q", got, want)
 		}
 	})
+}
+
+func isSubset(part, whole []string) bool {
+	return !slices.ContainsFunc(part, func(name string) bool { return !slices.Contains(whole, name) })
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/covey-mail/covey/mailbox/search"
 )
@@ -14,19 +15,28 @@ import (
 type parser struct {
 	Options
 	strict    bool
-	rest      string // unparsed input
+	input     string
+	rest      string // the end of input that is not parsed yet
 	terms     int
 	negations int // number of enclosing "-" operators
-	folders   []FolderTerm
+	result    Query
+
+	wordOffsets []int // in input, of the terms that an asterisk would widen
 }
 
 func (p *parser) parse() (Query, error) {
-	if len(p.rest) > MaxLength {
+	if len(p.input) > MaxLength {
 		return Query{}, SyntaxError(p.Lang.N(MaxLength, "Your search is too long. The limit is {n} character.", "Your search is too long. The limit is {n} characters."))
 	}
+	p.rest = p.input
 	match, err := p.group("", "")
-	return Query{Match: match, Folders: p.folders}, err
+	p.result.Match = match
+	p.result.InsideWords = p.insideWords()
+	return p.result, err
 }
+
+// isNegated reports whether a match of the current term counts against a message.
+func (p *parser) isNegated() bool { return p.negations%2 == 1 }
 
 // ifStrict returns an error for something that only lenient parsing accepts.
 func (p *parser) ifStrict(format string, args ...any) error {
@@ -110,10 +120,10 @@ func (p *parser) term(end, field string) (*search.Query, error) {
 func (p *parser) positiveTerm(end, field string) (*search.Query, error) {
 	name := ""
 	_, _, quoted := cutPhrase(p.rest)
-	if i := wordEnd(p.rest, `"({:`+end); !quoted && i > 0 && strings.HasPrefix(p.rest[i:], ":") {
+	if i := wordEnd(p.rest, `"({:`+end); !quoted && !hasWildcard(p.rest) && i > 0 && strings.HasPrefix(p.rest[i:], ":") {
 		name, p.rest = strings.ToLower(p.rest[:i]), p.rest[i+1:]
 	}
-	if p.rest != "" && brackets[p.rest[0]] != "" && (name == "" || isField(name)) {
+	if p.rest != "" && brackets[p.rest[0]] != "" && (name == "" || name == "body" || isField(name)) {
 		closing := brackets[p.rest[0]]
 		p.rest = p.rest[1:]
 		return p.group(closing, cmp.Or(name, field))
@@ -121,18 +131,52 @@ func (p *parser) positiveTerm(end, field string) (*search.Query, error) {
 	if p.terms++; p.terms > MaxTerms {
 		return nil, SyntaxError(p.Lang.T("Your search has too many terms. The limit is {limit}.", strconv.Itoa(MaxTerms)))
 	}
+	t := term{name: cmp.Or(name, field), offset: len(p.input) - len(p.rest)}
+	if err := p.value(&t, end, name); err != nil {
+		return nil, err
+	}
+	return p.operator(t)
+}
+
+// value parses the value of a term. The name is that of its own operator, without that of a group around it.
+func (p *parser) value(t *term, end, name string) error {
+	typed := p.rest
+	t.inside = takesText(t.name) && hasWildcard(p.rest)
+	if t.inside {
+		p.rest = p.rest[1:]
+	}
 	value, rest, quoted := cutPhrase(p.rest)
 	if !quoted {
 		i := wordEnd(p.rest, end)
 		value, rest = p.rest[:i], p.rest[i:]
 	}
-	if p.strict {
-		if err := checkValue(name, p.rest[:len(p.rest)-len(rest)]); err != nil {
-			return nil, err
-		}
-	}
+	typed = typed[:len(typed)-len(rest)]
 	p.rest = rest
-	return p.operator(cmp.Or(name, field), value)
+	t.value = value
+	if p.strict {
+		if t.inside && !strings.Contains(value, "@") { // *@example.org would also select example.org.evil
+			typed = typed[1:]
+		}
+		return checkValue(name, typed)
+	}
+	word, hasStar := strings.CutSuffix(value, "*")
+	if hasStar && !quoted && takesText(t.name) && strings.Trim(word, "*") != "" {
+		t.value = word
+		t.prefix = true
+	}
+	return nil
+}
+
+// hasWildcard reports whether s starts with an asterisk that stands for the start of a word. Before other
+// punctuation, an asterisk is text.
+func hasWildcard(s string) bool {
+	rest, found := strings.CutPrefix(s, "*")
+	if !found {
+		return false
+	}
+	first, _ := utf8.DecodeRuneInString(rest)
+	_, _, quoted := cutPhrase(rest)
+	return quoted || first == '@' || unicode.In(first, unicode.L, unicode.M, unicode.N)
 }
 
 // checkValue rejects a value, as it was typed, that is probably not meant as text.
@@ -149,7 +193,7 @@ func checkValue(name, typed string) error {
 	case strings.ContainsAny(typed, "(){}") || WithoutQuotes(typed) != typed:
 		return SyntaxError(fmt.Sprintf("%q has a stray bracket or quotation mark; to search for it as text, put it in quotes", typed))
 	case name != "message-id" && strings.Contains(typed, "*"):
-		return SyntaxError(fmt.Sprintf("a search has no wildcards, so write from:@example.org for a domain; to search for %q as text, put it in quotes", typed))
+		return SyntaxError(fmt.Sprintf("a search has no wildcards except for * before a word, so write from:@example.org for a domain; to search for %q as text, put it in quotes", typed))
 	case name != "":
 	case typed == "OR", typed == "AND":
 		return danglingKeyword(typed)

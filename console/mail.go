@@ -7,6 +7,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/mailscan"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -32,6 +33,7 @@ type mailPage struct {
 
 	Found    *admin.MailMatches
 	Groups   []mailscan.Group
+	Notices  []string // about the query
 	Removal  *admin.MailRemoval
 	Restored *admin.MailRestored
 }
@@ -42,6 +44,9 @@ func (mailPages) load(v *request) *mailPage {
 		After: v.field("after"), Incomplete: v.checked("incomplete"), KeepsDeleted: v.s.cfg.Control.KeepDeleted() > 0,
 	}
 }
+
+// Denied returns the number of accounts that the admin may not search.
+func (p *mailPage) Denied() int { return p.Found.Skipped - p.Found.Archives }
 
 func (p *mailPage) mailQuery() (admin.MailQuery, error) {
 	q := admin.MailQuery{Query: p.Query}
@@ -78,6 +83,7 @@ func (m mailPages) search(v *request) error {
 	}
 	deadline := v.s.cfg.Now().Add(roundTimeout)
 	matches := 0
+	v.ctx = notice.With(v.ctx, func(text string) { page.Notices = append(page.Notices, text) })
 	found, err := mailscan.Search(func(req admin.MailSearchRequest) (admin.MailMatches, error) {
 		req.After = cmp.Or(req.After, page.After)
 		resp, err := callForScan(v, ops.MailSearch, req)

@@ -87,10 +87,13 @@ func (f mailFound) print(io stdio) error {
 		fmt.Fprintln(io.out)
 	}
 	fmt.Fprintf(io.out, "searched %s and found %s\n", plural(f.Accounts, "account"), plural(len(f.Matches), "message"))
-	if f.Skipped > 0 {
-		fmt.Fprintf(io.out, "skipped %s that you may not search\n", plural(f.Skipped, "account"))
+	if denied := f.Skipped - f.Archives; denied > 0 {
+		fmt.Fprintf(io.out, "skipped %s that you may not search\n", plural(denied, "account"))
 	}
-	_, err := fmt.Fprintln(io.out, "the contents of PDF and Office attachments are not searched")
+	if f.Archives > 0 {
+		fmt.Fprintf(io.out, "skipped %s; name one with --account to search it\n", plural(f.Archives, "journal archive"))
+	}
+	_, err := fmt.Fprintln(io.out, "the contents of text, PDF and Office attachments are not searched")
 	return err
 }
 
@@ -118,11 +121,13 @@ type mailSearchCmd struct{ mailSelection }
 func (*mailSearchCmd) Help() string {
 	return `One of --account, --domain and --all is required. The search covers all folders, deleted mail that
 users can still recover, and disabled accounts. It lists up to 100,000 messages, grouped by sender and
-subject. The contents of PDF and Office attachments are not searched. Every query is audited.
+subject. The contents of text, PDF and Office attachments are not searched. The archive of a journal is searched
+only with --account. Every query is audited.
 
 The syntax is that of webmail, with message-id: for a whole Message-ID. Unlike in webmail, an empty value
-or an unknown operator is an error, and a full address matches exactly. If the query has a phrase in double
-quotes, put all of it in single quotes.
+or an unknown operator is an error, and a full address matches exactly. A word matches from its start, and
+*word also matches inside one. from:@example.net matches that domain only. If the query has an asterisk or a
+phrase in double quotes, put all of it in single quotes.
 
   covey mail search --all 'from:it@example.net subject:"reset your password" newer_than:2d'
   covey mail search --domain example.org 'message-id:<1234@example.net>'`

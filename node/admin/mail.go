@@ -30,8 +30,9 @@ type MailSearchRequest struct {
 type MailMatches struct {
 	Matches  []MailMatch `json:"matches"`
 	Next     string      `json:"next,omitempty"`
-	Accounts int         `json:"accounts"`          // searched for this page
-	Skipped  int         `json:"skipped,omitempty"` // accounts whose mail the caller may not search
+	Accounts int         `json:"accounts"`           // searched for this page
+	Skipped  int         `json:"skipped,omitempty"`  // accounts whose mail the caller may not search, and archives
+	Archives int         `json:"archives,omitempty"` // of those, the archives of journals, which must be named as the account
 
 	// Problems say what could not be searched, such as an unreachable shard. Any makes the result incomplete.
 	Problems []string `json:"problems,omitempty"`

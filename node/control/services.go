@@ -293,6 +293,7 @@ func (s *Server) addMailServices(cfg Config) {
 		Table:     cfg.Table,
 		Shards:    cfg.Shards,
 		Mailboxes: cfg.Mailboxes,
+		IsArchive: s.states.IsArchive,
 		Peers:     s.peers,
 		Undelete:  s.undelete,
 		Searches:  cfg.Searches,

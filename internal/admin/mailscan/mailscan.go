@@ -23,7 +23,8 @@ func Search(call func(admin.MailSearchRequest) (admin.MailMatches, error), q adm
 	req := admin.MailSearchRequest{MailQuery: q}
 	for {
 		page, err := call(req)
-		if err != nil && req.After == "" {
+		nothingSearched := all.Accounts == 0 && len(all.Matches) == 0 && len(all.Problems) == 0
+		if err != nil && nothingSearched {
 			return all, err
 		}
 		if err != nil {
@@ -33,6 +34,7 @@ func Search(call func(admin.MailSearchRequest) (admin.MailMatches, error), q adm
 		all.Matches = append(all.Matches, page.Matches...)
 		all.Accounts += page.Accounts
 		all.Skipped += page.Skipped
+		all.Archives += page.Archives
 		all.Problems = merge(all.Problems, page.Problems...)
 		if len(all.Matches) > maxMatches {
 			all.Matches = all.Matches[:maxMatches]

@@ -98,6 +98,9 @@ func (w *worker) serveAccount(ctx context.Context, a target) (r result, err erro
 	removals := mailbox.Removals{Account: w.cfg.Mailboxes.Account(a.ID, w.Shard, 0)}
 	switch w.Step {
 	case searchStep:
+		if w.FindFolders {
+			return w.findFolders(a)
+		}
 		return w.search(ctx, a)
 	case removeStep:
 		return w.remove(ctx, a, removals)

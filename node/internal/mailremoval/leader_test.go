@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey/internal/memory"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/service/mailquery"
+	"github.com/covey-mail/covey/internal/testenv/samplemail"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/mailboxtest"
 	"github.com/covey-mail/covey/mailbox/search"
@@ -54,7 +55,7 @@ func (f *fixture) add(id covey.AccountID, folder, subject string, date time.Time
 }
 
 func (f *fixture) addTo(a *mailbox.Account, folder, subject string, date time.Time) storage.Placed {
-	text := "From: Eve <eve@example.net>\r\nSubject: " + subject + "\r\n\r\nbody of " + subject + "\r\n"
+	text := samplemail.Message{From: "Eve <eve@example.net>", Subject: subject, Text: "body of " + subject}.String()
 	at, err := a.Append(f.t.Context(), folder, mailbox.AppendMessage{Date: date}, strings.NewReader(text))
 	f.must(err)
 	return at
@@ -265,7 +266,7 @@ func TestRemoveLeavesWhatHasChanged(t *testing.T) {
 			f := newFixture(t, mailboxtest.New(t, 1))
 			f.add(1, "INBOX", "bad1", now)
 			f.add(1, "INBOX", "bad2", now)
-			remove := f.removal("subject:bad")
+			remove := f.removal("subject:*bad")
 			f.add(1, "INBOX", "bad3", now)
 			c.change(f, &remove)
 			if r := f.run(remove).Results[1]; r.Changed != 1 || !strings.Contains(r.Problem, "repeat the command") {
@@ -285,7 +286,7 @@ func TestRemoveAfterUnknownOutcome(t *testing.T) {
 		f.add(1, "Junk", "bad3", now)
 		f.add(1, "Junk", "good", now)
 		f.change("INBOX", 2, "")
-		remove := f.removal("subject:bad")
+		remove := f.removal("subject:*bad")
 		remove.Removal = removal
 		proposed := 0
 		f.Fail(func(covey.ShardID, storage.Command) error {
@@ -328,7 +329,7 @@ func TestRemoveReportsInvitationsAndQueuedCopies(t *testing.T) {
 		return nil
 	}))
 	f.reader = withQueue{f.reader, queue}
-	remove := f.removal("subject:bad")
+	remove := f.removal("subject:*bad")
 	remove.Sums = map[uint32]bool{remove.Accounts[0].Refs[0].Sum: true}
 	r := f.run(remove)
 	if notes := (replies{1: &r}).queueNotes(); !r.Results[1].HasMeetings || r.Queued != 1 || len(notes) != 1 {

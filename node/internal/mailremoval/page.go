@@ -14,7 +14,7 @@ import (
 
 const (
 	maxPageAccounts = 1000
-	maxCursor       = 4096 // bytes
+	maxCursor       = 8192 // bytes; enough for the folder names of the longest query, escaped
 )
 
 // A cursor names the last account that a page has served.
@@ -24,10 +24,14 @@ type cursor struct {
 	// Rest is where to continue if the account is not finished. It is valid only in Shard.
 	Rest  *position     `json:"p,omitempty"`
 	Shard covey.ShardID `json:"s,omitempty"`
+
+	// Missing has the excluded folders that no account has had so far. The search begins when it is empty.
+	Missing    []string `json:"m,omitempty"`
+	Incomplete bool     `json:"u,omitempty"` // some accounts could not be checked for them
 }
 
 func (c cursor) String() string {
-	b, _ := json.Marshal(c) // it has only numbers
+	b, _ := json.Marshal(c) // it has only numbers and strings
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
@@ -54,12 +58,8 @@ type page struct {
 
 // page runs a task in the accounts that follow a cursor. All shards work concurrently until they reach a
 // limit. The page ends with the first account that is not finished, and later matches are dropped.
-func (s *Service) page(ctx context.Context, sc *scope, after string, t task) (page, error) {
-	p := page{MailMatches: admin.MailMatches{Matches: []admin.MailMatch{}}}
-	at, err := parseCursor(after)
-	if err != nil {
-		return p, err
-	}
+func (s *Service) page(ctx context.Context, sc *scope, at cursor, t task) (page, error) {
+	p := page{MailMatches: emptyPage("")}
 	accounts, more, err := sc.next(ctx, at)
 	if err != nil {
 		return p, err
@@ -81,6 +81,9 @@ func (s *Service) page(ctx context.Context, sc *scope, after string, t task) (pa
 		}
 		if a.skipped {
 			p.Skipped++
+			if a.archive {
+				p.Archives++
+			}
 			continue
 		}
 		for _, m := range r.Matches {

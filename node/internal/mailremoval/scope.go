@@ -17,6 +17,7 @@ type account struct {
 	from               position
 	refs               []ref
 	skipped            bool // the caller may not change its mail
+	archive            bool // it is skipped only because it is the archive of a journal
 	hidden             bool // nor know of it, because it belonged to a former owner of the domain
 }
 
@@ -26,6 +27,8 @@ type scope struct {
 	dir     *directory.Service
 	only    covey.AccountID // 0 unless the request names an account
 	domains []string        // a single "" stands for all
+
+	isArchive func(context.Context, covey.AccountID) (bool, error) // nil if archives are included
 }
 
 var errOutside = covey.Errorf(covey.Denied, "the account is not among those that you may search")
@@ -56,6 +59,32 @@ func (s *Service) scope(ctx context.Context, c Caller, q admin.MailQuery) (*scop
 		sc.only = removed[0].ID
 	}
 	return sc, nil
+}
+
+// searchScope is like scope, but leaves out the archives of journals unless the request names one. An archive
+// has a report of every message, which a removal from the mailboxes is not meant to destroy.
+func (s *Service) searchScope(ctx context.Context, c Caller, q admin.MailQuery) (*scope, error) {
+	sc, err := s.scope(ctx, c, q)
+	if err != nil {
+		return nil, err
+	}
+	if q.Account == "" {
+		sc.isArchive = s.cfg.IsArchive
+	}
+	return sc, nil
+}
+
+// skipIfArchive marks a permitted account as skipped if it is an archive that the scope leaves out.
+func (sc *scope) skipIfArchive(ctx context.Context, a *account) (err error) {
+	if sc.isArchive == nil || a.skipped {
+		return nil
+	}
+	a.archive, err = sc.isArchive(ctx, a.ID)
+	if errors.Is(err, covey.NotFound) { // it has just been purged
+		return nil
+	}
+	a.skipped = a.archive
+	return err
 }
 
 // limitTo limits the scope to a domain, or to the domain for which it is an alias.
@@ -101,7 +130,8 @@ func (sc *scope) byID(ctx context.Context, id covey.AccountID) (a account, err e
 	case !sc.has(a.Retained) || !sc.permits(ctx, a.Account):
 		return a, errOutside
 	}
-	return a, nil
+	err = sc.skipIfArchive(ctx, &a)
+	return a, err
 }
 
 // accountsOf groups references by account.
@@ -120,6 +150,9 @@ func (sc *scope) accountsOf(ctx context.Context, refs []string) ([]account, erro
 			a, err := sc.byID(ctx, r.Account)
 			if err != nil {
 				return nil, err
+			}
+			if a.archive {
+				return nil, covey.Errorf(covey.Invalid, "%s is the archive of a journal; to remove its mail, name it with --account", a.Address)
 			}
 			i = len(list)
 			list = append(list, a)
@@ -145,7 +178,11 @@ func (sc *scope) list(ctx context.Context, after covey.AccountID, limit int) ([]
 	var list []account
 	for _, a := range all[:min(limit, len(all))] {
 		hidden := !sc.has(a)
-		list = append(list, account{Retained: a, hidden: hidden, skipped: hidden || !sc.permits(ctx, a.Account)})
+		entry := account{Retained: a, hidden: hidden, skipped: hidden || !sc.permits(ctx, a.Account)}
+		if err := sc.skipIfArchive(ctx, &entry); err != nil {
+			return nil, err
+		}
+		list = append(list, entry)
 	}
 	return list, nil
 }

@@ -22,7 +22,9 @@ import (
 	"github.com/covey-mail/covey/internal/admin/mailscan"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/memory"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/internal/service/mailquery"
+	"github.com/covey-mail/covey/internal/timezone"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/node/admin"
@@ -44,6 +46,8 @@ type Config struct {
 	Searches  *search.Limiter
 	Memory    *memory.Budget // unlimited if nil
 	Logger    *slog.Logger
+
+	IsArchive func(context.Context, covey.AccountID) (bool, error) // of a journal route
 }
 
 // A Caller is the admin who makes a request.
@@ -68,15 +72,42 @@ func New(cfg Config) *Service {
 
 // Search returns a page of the messages that match a query.
 func (s *Service) Search(ctx context.Context, c Caller, r admin.MailSearchRequest) (admin.MailMatches, error) {
-	if _, err := mailquery.ParseStrict(r.Query, time.Now()); err != nil {
-		return admin.MailMatches{}, err
-	}
-	sc, err := s.scope(ctx, c, r.MailQuery)
+	zone, err := timezone.Load(s.cfg.Directory.TimeZone())
 	if err != nil {
 		return admin.MailMatches{}, err
 	}
-	p, err := s.page(ctx, sc, r.After, task{Step: searchStep, Query: r.Query})
+	query, err := mailquery.ParseStrict(r.Query, time.Now().In(zone))
+	if err != nil {
+		return admin.MailMatches{}, err
+	}
+	sc, err := s.searchScope(ctx, c, r.MailQuery)
+	if err != nil {
+		return admin.MailMatches{}, err
+	}
+	at, err := parseCursor(r.After)
+	if err != nil {
+		return admin.MailMatches{}, err
+	}
+	noteMonths(ctx, query)
+	if r.After == "" {
+		at.Missing = query.Excluded.Names
+	}
+	if len(at.Missing) > 0 {
+		next, err := s.checkExclusions(ctx, sc, r.Query, at)
+		if next != "" || err != nil {
+			return emptyPage(next), err
+		}
+		at = cursor{}
+	}
+	p, err := s.page(ctx, sc, at, task{Step: searchStep, Query: r.Query})
 	return p.MailMatches, err
+}
+
+// noteMonths says what an age such as 30m means, because m stands for minutes in other commands.
+func noteMonths(ctx context.Context, query mailquery.Query) {
+	for _, t := range query.MonthTerms {
+		notice.Add(ctx, fmt.Sprintf("in %s, m means months, so the limit is %s; write min for minutes, or mo for months", t.Text, t.Cutoff.Format(time.DateOnly)))
+	}
 }
 
 // Remove removes the copies that r.Refs identify, if they still match the query.
@@ -85,7 +116,7 @@ func (s *Service) Remove(ctx context.Context, c Caller, r admin.MailRemoveReques
 	if _, err := mailquery.ParseStrict(r.Query, time.Now()); err != nil {
 		return res, err
 	}
-	sc, err := s.scope(ctx, c, r.MailQuery)
+	sc, err := s.searchScope(ctx, c, r.MailQuery)
 	if err != nil {
 		return res, err
 	}
@@ -133,7 +164,11 @@ func (s *Service) Undo(ctx context.Context, c Caller, r admin.MailUndoRequest) (
 	if err != nil {
 		return admin.MailRestored{}, err
 	}
-	p, err := s.page(ctx, sc, r.After, task{Step: undoStep, Removal: storage.Removal{ID: id, ByOperator: c.Operator}})
+	at, err := parseCursor(r.After)
+	if err != nil {
+		return admin.MailRestored{}, err
+	}
+	p, err := s.page(ctx, sc, at, task{Step: undoStep, Removal: storage.Removal{ID: id, ByOperator: c.Operator}})
 	return admin.MailRestored{Restored: p.changed, Next: p.Next, Problems: p.Problems}, err
 }
 

@@ -23,6 +23,7 @@ func newService(t testing.TB, open func(testing.TB, int) *mailboxtest.Cluster, a
 	f := newFixture(t, open(t, int(dir.Shards())))
 	cfg := f.cfg
 	cfg.Self = 1
+	cfg.IsArchive = func(context.Context, covey.AccountID) (bool, error) { return false, nil }
 	cfg.Directory = dir
 	cfg.Table = route.NewTable()
 	for shard := range dir.Shards() {

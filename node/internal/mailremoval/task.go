@@ -43,6 +43,8 @@ type task struct {
 	Removal  storage.Removal
 	Sums     map[uint32]bool // of the messages that are being removed, to find them in the queues
 	Repeated bool            // an earlier attempt may have taken effect
+
+	FindFolders bool `json:",omitempty"` // instead of searching, look for the folders that the query excludes
 }
 
 // A target is an account of a task.
@@ -67,6 +69,8 @@ type result struct {
 	Rest        *position         `json:",omitempty"` // where to continue, unless the account is finished
 	Changed     int               `json:",omitempty"` // messages removed or restored
 	HasMeetings bool              `json:",omitempty"`
+
+	LacksFolders []string `json:",omitempty"` // see task.FindFolders
 
 	Problem    string `json:",omitempty"` // for any admin
 	Cause      string `json:",omitempty"` // for operators

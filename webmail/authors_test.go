@@ -36,9 +36,15 @@ func TestAuthorsOfAConversation(t *testing.T) {
 	}
 }
 
-func (s *site) inboxRows() []row {
+// visit returns a request of alice.
+func (s *site) visit() *request {
 	s.t.Helper()
 	v := visitOf(s.t, s.mail, "/")
 	v.s, v.mail, v.account = s.Server, s.account(), s.alice
-	return shelved(s.t, v, "INBOX", 0, 0).Rows
+	return v
+}
+
+func (s *site) inboxRows() []row {
+	s.t.Helper()
+	return shelved(s.t, s.visit(), "INBOX", 0, 0).Rows
 }

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/covey-mail/covey/internal/rawheader"
 	"github.com/covey-mail/covey/internal/textclean"
@@ -147,15 +148,15 @@ var (
 const maxSubjectLabels = 3
 
 // isSameTopic reports whether a later subject adds nothing to an earlier one but prefixes and tags. It
-// ignores white space, case and accents. The later one may be cut off, or empty.
+// ignores white space, quotation marks, case and accents. The later one may be cut off, or empty.
 func isSameTopic(earlier, later string) bool {
 	if strings.TrimPrefix(later, "Re: ") == strings.TrimPrefix(earlier, "Re: ") { // most replies need no search
 		return true
 	}
-	topic := withoutSpace(subjectMarks.ReplaceAllString(textclean.Fold(earlier), ""))
+	topic := condensed(subjectMarks.ReplaceAllString(textclean.Fold(earlier), ""))
 	later = subjectMarks.ReplaceAllString(textclean.Fold(later), "")
 	for range maxSubjectLabels {
-		if strings.HasPrefix(topic, strings.TrimRight(withoutSpace(later), ".…")) {
+		if strings.HasPrefix(topic, strings.TrimRight(condensed(later), ".…")) {
 			return true
 		}
 		label := subjectLabel.FindString(strings.TrimSpace(later))
@@ -167,4 +168,12 @@ func isSameTopic(earlier, later string) bool {
 	return false
 }
 
-func withoutSpace(s string) string { return strings.Join(strings.Fields(s), "") }
+// condensed returns s without white space and quotation marks, which mail clients rewrite.
+func condensed(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.In(r, unicode.White_Space, unicode.Quotation_Mark) {
+			return -1
+		}
+		return r
+	}, s)
+}

@@ -4,6 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/covey-mail/covey/outbound/report"
+	"github.com/covey-mail/covey/storage"
 )
 
 var subjectPairs = []struct {
@@ -18,6 +23,7 @@ var subjectPairs = []struct {
 	{"Seed swap", "Trả lời: Seed swap", true},
 	{"Seed swap", "Re: ", true},
 	{"Seed swap 1/2", "Re: Seed swap", true},
+	{`The "big" swap`, "Re: The “big” swap", true},
 	{"Plan: tulips", "Odp: Plan: tulips", true},
 	{strings.Repeat("Seeds and bulbs ", 8), "Re: " + strings.Repeat("Seeds and bulbs ", 4) + "See...", true},
 	{"Seed swap", "Re: Seed swap on Friday", false},
@@ -64,5 +70,39 @@ func TestRowShowsTheCurrentSubject(t *testing.T) {
 			t.Fatalf("after %q: got %+v, want one row with %q", step.header, rows, step.want)
 		}
 		s.shows("/message?folder=INBOX&uid="+decimal(uid), ">"+step.want+"</h1>")
+	}
+}
+
+func TestHeadingsMarkWhereTheSubjectChanges(t *testing.T) {
+	s := newSite(t)
+	var members []storage.Member
+	for _, text := range []string{sentPhotos, coveyReport(t, report.Failed), "Subject: AW: Photos\n\nx\n", "Subject: Frames\n\nx\n", "Subject: Re: Frames\n\nx\n"} {
+		uid := s.keep("INBOX", text)
+		members = append(members, storage.Member{Located: storage.Located{Mailbox: s.inboxID(), UID: uid}})
+	}
+	view, err := s.account().Open(t.Context(), "INBOX")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer view.Close()
+	folder, err := newFolderView(s.visit(), view)
+	if err != nil {
+		t.Fatal(err)
+	}
+	briefs, err := folder.loadBriefs(members)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var list []*brief
+	for _, m := range members {
+		list = append(list, briefs[m.Located])
+	}
+	headings := conversationSubjects{folder}.headings(folder.subjectOf(list[0], list), list)
+	var got []string
+	for _, b := range list {
+		got = append(got, headings[anchorOf(b.Located)])
+	}
+	if diff := cmp.Diff([]string{"Photos", "Not delivered: Photos", "", "Frames", ""}, got); diff != "" {
+		t.Error(diff)
 	}
 }

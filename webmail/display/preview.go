@@ -147,7 +147,8 @@ func (o opening) nextParagraph(lines []textLine) (text string, rest []textLine) 
 			return text, lines[i+1:]
 		}
 		text = strings.TrimSpace(text + " " + words)
-		if o.isHTML || len(text) > maxParagraph {
+		endsInURL := strings.Contains(l.text[strings.LastIndexByte(l.text, ' ')+1:], "://") // it takes the place of a period
+		if o.isHTML || endsInURL || len(text) > maxParagraph {
 			return text, lines[i+1:]
 		}
 	}

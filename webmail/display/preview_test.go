@@ -55,6 +55,8 @@ func TestPreviewStopsAtQuote(t *testing.T) {
 var clutteredPreviews = []struct{ name, media, body, want string }{
 	{"rules and URLs", "plain", "Garden Shop\n===========\nhttps://shop.example/a\n\nYour parcel is here.\n", "Garden Shop Your parcel is here."},
 	{"wrapped notice", "plain", "If this email is not displayed\ncorrectly, go to\nhttps://shop.example/a\n\nTulips are in.\n", "Tulips are in."},
+	{"notice above the text", "plain", "View this email in your browser (https://shop.example/a)\nTulips are in.\n", "Tulips are in."},
+	{"signed", "plain", "-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\nTulips are in.\n", "Tulips are in."},
 	{"only a URL", "plain", "https://shop.example/a\n", "https://shop.example/a"},
 	{"only an emoji", "plain", "👍\n", "👍"},
 	{"opening line", "html", `<div style="display:none">Half price&zwnj;&nbsp;&#847; &#10240; &shy;</div><p>Tulips are in.</p>`, "Half price Tulips are in."},

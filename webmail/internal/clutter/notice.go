@@ -31,7 +31,8 @@ const (
 	// Phrases that make a notice by themselves.
 	noticePhrases = `webversi|onlineversi|browserversi|webansicht|browseransicht|onlineansicht|webbversion|` +
 		` to your address book | safe sender| ihrem adressbuch | votre carnet d adresses |` +
-		` you are receiving this | you re receiving this | you received this | you have received this | to unsubscribe | unsubscribe here `
+		` you are receiving this | you re receiving this | you received this | you have received this | to unsubscribe | unsubscribe here |` +
+		` begin pgp signed message `
 )
 
 // Lengths of sentences, in bytes.

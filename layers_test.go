@@ -65,7 +65,6 @@ var layers = map[string]int{
 	"webmail/display":                 5,
 	"webmail/calendar":                5,
 	"webmail/highlight":               5,
-	"webmail/internal/clutter":        2,
 	"webmail/unwrap":                  5,
 	"webmail/vcard":                   5,
 	"mta":                             7,

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/clutter"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/recent"
 	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/webmail/display"
-	"github.com/covey-mail/covey/webmail/internal/clutter"
 )
 
 const (
@@ -94,7 +95,7 @@ func (s *folderView) withoutQuote(at storage.Located, key previewKey, stored str
 		return stored
 	}
 	return s.cachedText(key, stored, func(ctx context.Context) (string, error) {
-		o, err := s.open(ctx, at)
+		o, err := openLocated(ctx, s.view, at)
 		if err != nil {
 			return "", err
 		}
@@ -125,7 +126,7 @@ func (s *folderView) cachedText(key previewKey, fallback string, read func(conte
 // cachedFact is like cachedText for a yes or no. It is for the few messages whose summary leaves a doubt.
 func (s *folderView) cachedFact(b *brief, f fact, read func(*openMessage) (bool, error)) bool {
 	text := s.cachedText(keyOf(&b.msg, f), "", func(ctx context.Context) (string, error) {
-		o, err := s.open(ctx, b.Located)
+		o, err := openLocated(ctx, s.view, b.Located)
 		if err != nil {
 			return "", err
 		}
@@ -143,10 +144,10 @@ func (s *folderView) previewContext() (context.Context, context.CancelFunc) {
 	return context.WithDeadline(s.v.r.Context(), s.v.previewDeadline)
 }
 
-// open returns a message of any folder, whose content can be read until ctx ends.
-func (s *folderView) open(ctx context.Context, at storage.Located) (*openMessage, error) {
+// openLocated returns a message of any folder, whose content can be read until ctx ends.
+func openLocated(ctx context.Context, view *mailbox.View, at storage.Located) (*openMessage, error) {
 	var msg storage.Message
-	err := s.view.Summaries(ctx, []storage.Located{at}, func(_ storage.Located, m *storage.Message) error {
+	err := view.Summaries(ctx, []storage.Located{at}, func(_ storage.Located, m *storage.Message) error {
 		msg = *m
 		return nil
 	})
@@ -157,5 +158,5 @@ func (s *folderView) open(ctx context.Context, at storage.Located) (*openMessage
 	if err != nil {
 		return nil, err
 	}
-	return &openMessage{msg: msg, sum: sum, src: s.view.Source(ctx, &msg)}, nil
+	return &openMessage{msg: msg, sum: sum, src: view.Source(ctx, &msg)}, nil
 }

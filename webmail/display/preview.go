@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/covey-mail/covey/internal/charset"
+	"github.com/covey-mail/covey/internal/clutter"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/textclean"
-	"github.com/covey-mail/covey/webmail/internal/clutter"
 )
 
 // How much of a part is read for a preview, in bytes. HTML often starts with a long style sheet.

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/net/html"
 
-	"github.com/covey-mail/covey/webmail/internal/clutter"
+	"github.com/covey-mail/covey/internal/clutter"
 )
 
 // maxMenuItem is the average number of characters up to which links are a menu. Headlines are longer.

@@ -89,7 +89,7 @@ func (s *site) fileTexts(files *html.Node) (texts []string) {
 	for _, link := range elements(files, "a") {
 		target := attrOf(link, "href")
 		if strings.HasPrefix(target, "/message?") && strings.Contains(target, "in=") {
-			texts = append(texts, s.openPage(target).words...)
+			texts = append(texts, s.openPage(strings.TrimSuffix(target, "#now")).words...)
 		}
 		for _, name := range elements(link, "span") {
 			if strings.HasPrefix(target, "/file?") {

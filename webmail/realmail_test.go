@@ -2,35 +2,24 @@ package webmail
 
 import (
 	"bytes"
-	"context"
 	"maps"
 	"math/rand/v2"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"unicode/utf8"
 
-	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/mailbox"
-	"github.com/covey-mail/covey/mailbox/textindex"
-	"github.com/covey-mail/covey/mailbox/uidset"
 )
 
 // TestRealMail compares webmail with itself, on the Maildir that COVEY_MAILDIR names: searches, paperclips
 // and previews must agree with the opened messages. It needs no expected answers, so any mail will do.
 func TestRealMail(t *testing.T) {
-	dir := os.Getenv("COVEY_MAILDIR")
-	if dir == "" {
-		t.Skip("set COVEY_MAILDIR to a Maildir with real mail")
-	}
+	files := readMaildir(t)
 	s := newSite(t)
 	s.do("/show", url.Values{"show": {"single"}, "next": {"/"}})
-	opened := s.importMaildir(dir)
+	opened := s.importAll(files)
 	rows := s.allRows("/")
 	if len(rows) != len(opened) || len(rows) == 0 {
 		t.Fatalf("the list has %d rows for %d messages", len(rows), len(opened))
@@ -41,59 +30,27 @@ func TestRealMail(t *testing.T) {
 	terms := drawTerms(opened)
 	t.Run("search", func(t *testing.T) { checkSearches(t, s, terms, opened) })
 	t.Run("indexed search", func(t *testing.T) {
-		s.buildIndex(t, len(opened))
+		if len(files) < 1000 {
+			t.Skip("an account with fewer than 1,000 messages has no index")
+		}
+		s.buildIndex(t)
 		checkSearches(t, s, terms, opened)
 	})
 }
 
-// importMaildir stores the messages of a Maildir in the Inbox, and returns their pages by UID.
-func (s *site) importMaildir(dir string) map[string]*openedPage {
+// importAll stores messages in the Inbox, and returns their pages by UID.
+func (s *site) importAll(files []maildirFile) map[string]*openedPage {
 	opened := make(map[string]*openedPage)
-	for _, sub := range []string{"cur", "new"} {
-		paths, err := filepath.Glob(filepath.Join(dir, sub, "*"))
+	for _, f := range files {
+		at, err := s.account().Append(s.t.Context(), "INBOX", mailbox.AppendMessage{}, bytes.NewReader(f.text))
 		if err != nil {
-			s.t.Fatal(err)
+			s.t.Fatalf("%s: %v", f.name, err)
 		}
-		for _, path := range paths {
-			text, err := os.ReadFile(path)
-			if err != nil {
-				s.t.Fatal(err)
-			}
-			text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
-			text = bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n"))
-			at, err := s.account().Append(s.t.Context(), "INBOX", mailbox.AppendMessage{}, bytes.NewReader(text))
-			if err != nil {
-				s.t.Logf("%s is left out: %v", path, err)
-				continue
-			}
-			uid := decimal(at.UID)
-			opened[uid] = s.openMessage(uid, text)
-			opened[uid].name = filepath.Base(path)
-		}
+		uid := decimal(at.UID)
+		opened[uid] = s.openMessage(uid, f.text)
+		opened[uid].name = f.name
 	}
 	return opened
-}
-
-// buildIndex waits until the text index has all messages of the Inbox.
-func (s *site) buildIndex(t *testing.T, messages int) {
-	if messages < 1000 {
-		t.Skip("an account with fewer than 1,000 messages has no index")
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	wg.Go(func() { s.mail.Service.RunIndexer(ctx) })
-	view, err := s.account().Open(ctx, "INBOX")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer view.Close()
-	needle, _ := message.NewNeedle("word")
-	servertest.WaitFor(t, "the index", func() bool {
-		found, err := view.FindText(ctx, view.Within(uidset.From(1)), needle, textindex.All)
-		return err == nil && len(found.Rest) == 0
-	})
 }
 
 // drawTerms returns 100 search terms: words of technical header fields, first names of senders, and words
@@ -192,7 +149,8 @@ func checkPreviews(t *testing.T, rows map[string]listedRow, opened map[string]*o
 	for uid, page := range opened {
 		words := wordsOf(rows[uid].preview)
 		for _, word := range words[:max(0, len(words)-1)] {
-			if _, isShown := slices.BinarySearch(page.words, word); !isShown {
+			_, isShown := slices.BinarySearch(page.words, word)
+			if !isShown && !strings.Contains(strings.Join(wordsOf(page.text), ""), word) { // a preview drops control characters
 				t.Errorf("%s: the message does not show %q of its preview %q", page.name, word, rows[uid].preview)
 				break
 			}

@@ -34,7 +34,7 @@ const secretHash = "{SSHA}OC76xgPyh87jKnXdYKPimTVjW9Rb+ZHA"
 // A site is a Server with mail in memory, and a browser of alice, whose password is "secret".
 type site struct {
 	*Server
-	t      *testing.T
+	t      testing.TB
 	mail   *mailboxtest.Cluster
 	alice  directory.Account
 	cookie *http.Cookie
@@ -45,12 +45,12 @@ func newSite(t *testing.T) *site {
 	return newSiteWith(t, mailboxtest.New(t, directorytest.Shards), nil)
 }
 
-func newSiteWith(t *testing.T, mail *mailboxtest.Cluster, nodes Nodes) *site {
+func newSiteWith(t testing.TB, mail *mailboxtest.Cluster, nodes Nodes) *site {
 	t.Helper()
 	return newSiteIn(t, directorytest.New(t), mail, nodes)
 }
 
-func newSiteIn(t *testing.T, dir *directory.Service, mail *mailboxtest.Cluster, nodes Nodes) *site {
+func newSiteIn(t testing.TB, dir *directory.Service, mail *mailboxtest.Cluster, nodes Nodes) *site {
 	t.Helper()
 	directorytest.Add(t, dir, "alice@example.org", secretHash)
 	gate, err := logon.New(logon.Config{Directory: dir, Delay: -1})

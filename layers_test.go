@@ -153,6 +153,7 @@ var layers = map[string]int{
 	"internal/service/benchsender": 6,
 
 	// Calendars and contacts, from the formats to the front end and the workers.
+	"internal/visible":              3,
 	"internal/calendar/csvlayout":   2,
 	"internal/calendar/ical":        2,
 	"internal/calendar/imip":        2,
@@ -175,6 +176,7 @@ var internalGroups = map[string]struct{ lowest, highest int }{
 	"service":  {4, 6},  // built on storage or the mail services, and below the front ends
 	"calendar": {2, 7},  // above the leaves, and below webmail and the node
 	"admin":    {8, 11}, // built on node/admin, and shared by the node, the console and the CLI
+	"visible":  {3, 3},  // reads invitations, and is used by the text index
 }
 
 func TestInternalShowsItsLayers(t *testing.T) {

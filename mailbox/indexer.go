@@ -14,7 +14,7 @@ import (
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/message/visible"
+	"github.com/covey-mail/covey/internal/visible"
 	"github.com/covey-mail/covey/mailbox/textindex"
 	"github.com/covey-mail/covey/mailbox/uidset"
 	"github.com/covey-mail/covey/storage"

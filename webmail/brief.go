@@ -7,8 +7,8 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/calendar/imip"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/message/visible"
 	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/internal/visible"
 	"github.com/covey-mail/covey/mailbox/conversation"
 	"github.com/covey-mail/covey/storage"
 )

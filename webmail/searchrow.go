@@ -10,8 +10,8 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/message/visible"
 	"github.com/covey-mail/covey/internal/textclean"
+	"github.com/covey-mail/covey/internal/visible"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/search"
 	"github.com/covey-mail/covey/mailbox/uidset"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/message/visible"
+	"github.com/covey-mail/covey/internal/visible"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/mailbox/textindex"
 	"github.com/covey-mail/covey/mailbox/uidset"

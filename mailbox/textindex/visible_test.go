@@ -8,9 +8,9 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/message/visible"
 	"github.com/covey-mail/covey/internal/testenv/durabletest"
 	"github.com/covey-mail/covey/internal/testenv/samplemail"
+	"github.com/covey-mail/covey/internal/visible"
 	"github.com/covey-mail/covey/mailbox/textindex"
 	"github.com/covey-mail/covey/storage"
 )

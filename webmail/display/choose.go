@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/message/visible"
+	"github.com/covey-mail/covey/internal/visible"
 )
 
 // Want selects which view of a message to show.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/message/visible"
+	"github.com/covey-mail/covey/internal/visible"
 	"github.com/covey-mail/covey/mailbox/search"
 )
 

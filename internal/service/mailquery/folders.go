@@ -38,9 +38,9 @@ type ExcludedFolders struct {
 	account []storage.Mailbox
 }
 
-// SetAccount gives the query the folders of the account that is searched next. Without them, -in:Archive
+// SetFolders gives the query the folders of the account that is searched next. Without them, -in:Archive
 // would not know that "Archiv/2024" is below the folder with that use.
-func (e *ExcludedFolders) SetAccount(folders []storage.Mailbox) { e.account = folders }
+func (e *ExcludedFolders) SetFolders(folders []storage.Mailbox) { e.account = folders }
 
 // Exists reports whether the account has a folder that a name stands for.
 func (e *ExcludedFolders) Exists(name string) bool {

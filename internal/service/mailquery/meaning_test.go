@@ -245,7 +245,7 @@ func TestExcludedFolders(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		q.Excluded.SetAccount(account)
+		q.Excluded.SetFolders(account)
 		var got []string
 		for i := range account {
 			if q.Match.MayMatchIn(&account[i]) {
@@ -257,7 +257,7 @@ func TestExcludedFolders(t *testing.T) {
 		}
 	}
 	q, _ := ParseStrict("-in:Trash -in:inbox -in:legal -in:Legl in:Other", noon)
-	q.Excluded.SetAccount(account)
+	q.Excluded.SetFolders(account)
 	if !slices.Equal(q.Excluded.Names, []string{"legal", "Legl"}) || !q.Excluded.Exists("legal") || q.Excluded.Exists("Legl") {
 		t.Errorf("got %+v", q.Excluded)
 	}

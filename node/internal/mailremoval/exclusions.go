@@ -54,7 +54,7 @@ func (w *worker) findFolders(a target) (r result, err error) {
 		return r, err
 	}
 	excluded := w.query.Excluded
-	excluded.SetAccount(boxes)
+	excluded.SetFolders(boxes)
 	r.LacksFolders = slices.DeleteFunc(slices.Clone(excluded.Names), excluded.Exists)
 	return r, nil
 }

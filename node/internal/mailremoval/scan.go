@@ -55,7 +55,7 @@ func (s *scan) run(ctx context.Context, fn func(*found)) error {
 	if err != nil {
 		return err
 	}
-	s.query.Excluded.SetAccount(boxes)
+	s.query.Excluded.SetFolders(boxes)
 	slices.SortFunc(boxes, func(a, b storage.Mailbox) int { return cmp.Compare(a.ID, b.ID) })
 	for i := range boxes {
 		err := s.folder(ctx, &boxes[i], fn)

@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey/internal/message"
-	"github.com/covey-mail/covey/internal/message/visible"
 	"github.com/covey-mail/covey/internal/testenv/samplemail"
+	"github.com/covey-mail/covey/internal/visible"
 )
 
 func parse(t testing.TB, text string) (*message.Summary, message.Source) {

@@ -21,6 +21,7 @@ type brief struct {
 	subject, preview string
 	quote            previewKey
 	hasFiles         bool
+	hidesFiles       bool // hasFiles is not reliable; see listsFiles
 	hasEvent         bool
 	isAnswer         bool   // a response to an invitation, or a proposal of another time
 	staysOpen        bool   // expanded even if it has been read
@@ -41,11 +42,14 @@ func briefOf(at storage.Located, m *storage.Message) *brief {
 
 func newBrief(at storage.Located, m *storage.Message, sum *message.Summary) *brief {
 	h := &sum.Header
-	b := &brief{msg: *m, hasFiles: briefHasFiles(sum), quote: previewKeyOf(m, sum)}
+	b := &brief{msg: *m, quote: previewKeyOf(m, sum)}
 	b.Member = storage.Member{Located: at, Flags: m.Flags.System}
 	b.MessageID, b.Date = strings.Clone(h.MessageID), strings.Clone(h.Date)
 	b.subject, b.preview = subjectAndPreview(sum)
+	b.hasFiles = true // DecodeBrief omits the structure of a message with hundreds of parts
 	if sum.Root != nil {
+		b.hasFiles = visible.HasFiles(sum.Root)
+		b.hidesFiles = visible.HidesFiles(sum.Root)
 		b.setEvent(imip.Find(sum.Root))
 	}
 	b.listName = listNameOf(h)
@@ -75,10 +79,12 @@ func subjectAndPreview(sum *message.Summary) (subject, preview string) {
 	return strings.Clone(textclean.Line(sum.Header.SubjectText(), maxSubject)), strings.Clone(textclean.Line(sum.Preview, message.MaxPreview))
 }
 
-// briefHasFiles is like visible.HasFiles, for a summary from message.DecodeBrief. Such a summary omits the
-// MIME structure of a message with hundreds of parts, which is assumed to have attachments.
-func briefHasFiles(sum *message.Summary) bool {
-	return sum.Root == nil || visible.HasFiles(sum.Root)
+// listsFiles reports whether the opened message lists a file. Only an opaque signature makes it read the message.
+func (b *brief) listsFiles(s *folderView) bool {
+	if !b.hidesFiles {
+		return b.hasFiles
+	}
+	return s.cachedFact(b, filesFact, func(o *openMessage) (bool, error) { return visible.ListsFiles(o.sum, o.src) })
 }
 
 // summaries calls fn for each of the given messages that still exists, with its summary.

@@ -84,6 +84,7 @@ func (s *folderView) describe(r *row, t *conversation.Thread, briefs map[storage
 		if r.head != nil {
 			rowAuthors{s}.show(r, []*brief{r.head})
 			r.Subject = s.subjectOf(r.head, []*brief{r.head})
+			r.Files = r.head.listsFiles(s)
 		}
 		return nil
 	}
@@ -92,7 +93,7 @@ func (s *folderView) describe(r *row, t *conversation.Thread, briefs map[storage
 	if first := briefs[t.Members[0].Located]; first != nil {
 		r.Subject = s.subjectOf(first, list)
 	}
-	r.Files = slices.ContainsFunc(list, func(b *brief) bool { return b.hasFiles })
+	r.Files = slices.ContainsFunc(list, func(b *brief) bool { return b.listsFiles(s) })
 	return s.showRefusal(r, t, list)
 }
 

@@ -41,6 +41,7 @@ const (
 	listPostFact
 	autoReplyFact
 	bounceFact
+	filesFact
 )
 
 func keyOf(m *storage.Message, f fact) previewKey {

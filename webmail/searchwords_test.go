@@ -92,3 +92,34 @@ func TestSearchStaysEmptyAfterAnAction(t *testing.T) {
 		t.Errorf("after the deletion:\n%s", page)
 	}
 }
+
+// The row, has:attachment and the opened message agree.
+func TestPaperclips(t *testing.T) {
+	const (
+		text      = "Content-Type: text/plain\n\nHello\n"
+		file      = "Content-Type: application/pdf; name=plan.pdf\n\nx\n"
+		signature = "Content-Type: application/pkcs7-signature\nContent-Disposition: attachment; filename=smime.p7s\n\nx\n"
+	)
+	multipart := func(subtype, first, second string) string {
+		return fmt.Sprintf("Content-Type: multipart/%s; boundary=%[1]s\n\n--%[1]s\n%[2]s--%[1]s\n%[3]s--%[1]s--\n", subtype, first, second)
+	}
+	for name, tt := range map[string]struct {
+		entity string
+		want   bool
+	}{
+		"file":             {multipart("mixed", text, file), true},
+		"signature":        {multipart("signed", text, signature), false},
+		"logo":             {multipart("related", "Content-Type: text/html\n\n<img src=a.png>\n", "Content-Type: image/png\nContent-Location: a.png\n\nx\n"), false},
+		"opaque signature": {samplemail.Opaque(text), false},
+		"opaque with file": {samplemail.Opaque(multipart("mixed", text, file)), true},
+	} {
+		s := newSearchSite(t)
+		uid := decimal(s.keep("INBOX", "From: bob@example.net\nSubject: Plans\n"+tt.entity))
+		_, found := s.allRows(searchURL("has:attachment"))[uid]
+		row := s.allRows("/")[uid]
+		page := s.openPage("/message?folder=INBOX&uid=" + uid)
+		if row.paperclip != tt.want || found != tt.want || page.listsFiles != tt.want {
+			t.Errorf("%s: paperclip %t, found %t, listed %t", name, row.paperclip, found, page.listsFiles)
+		}
+	}
+}

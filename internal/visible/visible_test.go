@@ -1,7 +1,6 @@
 package visible_test
 
 import (
-	"encoding/base64"
 	"errors"
 	"io"
 	"strings"
@@ -35,16 +34,6 @@ func needle(t testing.TB, text string) *message.Needle {
 func multipart(subtype string, parts ...string) string {
 	delimiter := "--" + subtype + "\n"
 	return "Content-Type: multipart/" + subtype + "; boundary=" + subtype + "\n\n" + delimiter + strings.Join(parts, "\n"+delimiter) + "\n--" + subtype + "--\n"
-}
-
-// opaque returns a message with an S/MIME signature that contains the entity (RFC 5652 section 5.1).
-func opaque(entity string) string {
-	const end = "\x00\x00"
-	length := string([]byte{0x82, byte(len(entity) >> 8), byte(len(entity))})
-	der := "\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02\xa0\x80\x30\x80\x02\x01\x01\x31\x00" +
-		"\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01\xa0\x80\x04" + length + entity + strings.Repeat(end, 5)
-	return "Content-Type: application/pkcs7-mime; smime-type=signed-data; name=smime.p7m\nContent-Disposition: attachment; filename=smime.p7m\n" +
-		"Content-Transfer-Encoding: base64\n\n" + base64.StdEncoding.EncodeToString([]byte(der)) + "\n"
 }
 
 const (
@@ -93,7 +82,7 @@ var texts = map[string]struct {
 		unshown: []string{"smime", "signature"},
 	},
 	"opaque signature": {
-		message: opaque(multipart("mixed", plainPart, pdfPart)),
+		message: samplemail.Opaque(multipart("mixed", plainPart, pdfPart)),
 		labels:  []string{"budget"},
 		text:    []string{"sealed words"},
 		unshown: []string{"smime"},
@@ -159,8 +148,8 @@ func TestListsFiles(t *testing.T) {
 		"signature":              {multipart("signed", plainPart, signature), false},
 		"signature, list footer": {multipart("mixed", multipart("signed", plainPart, signature), plainPart), false},
 		"signature and file":     {multipart("signed", multipart("mixed", plainPart, pdfPart), signature), true},
-		"opaque signature":       {opaque(plainPart), false},
-		"opaque with file":       {opaque(multipart("mixed", plainPart, pdfPart)), true},
+		"opaque signature":       {samplemail.Opaque(plainPart), false},
+		"opaque with file":       {samplemail.Opaque(multipart("mixed", plainPart, pdfPart)), true},
 		"invitation":             {multipart("alternative", plainPart, eventPart), false},
 	} {
 		sum, src := parse(t, tt.message)

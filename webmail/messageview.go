@@ -232,8 +232,6 @@ type threadRenderer struct {
 	budget         pageBudget
 	print          bool            // all messages are expanded, on a light background
 	trusted        map[string]bool // senders whose remote images are shown; loaded lazily
-	contacts       map[string]bool // the lowercase addresses of the contacts in records; loaded lazily
-	books          addressBooks    // loaded with contacts
 	versions       []eventVersion  // loaded lazily by findUpdate
 	versionsLoaded bool
 	filings        int // see maxFilings

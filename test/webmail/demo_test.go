@@ -64,7 +64,7 @@ func visitDemoWebmail(t *testing.T, ctx context.Context, url string) {
 	}
 
 	do(t, ctx, chromedp.EmulateViewport(1440, 1000))
-	clickOn(t, ctx, `document.querySelector("[value=pane]")`)
+	choose(t, ctx, ".view", "Turn on reading pane")
 	until(t, ctx, `document.readyState==="complete"&&document.querySelector(".vacant")`)
 	open(t, ctx, link(t, ctx, "The proofs are ready"))
 	do(t, ctx, chromedp.KeyEvent("r"))

@@ -82,7 +82,7 @@ func checkMenu(t *testing.T, ctx context.Context, selector, name string) {
 	clickOn(t, ctx, menu+`.firstElementChild`)
 	until(t, ctx, menu+`.open`)
 	do(t, ctx, drawn)
-	wantValue(t, ctx, `[...`+menu+`.querySelectorAll("a, button")].filter(e=>{
+	wantValue(t, ctx, `[...`+menu+`.querySelectorAll("summary, a, button")].filter(e=>{
 		const {left,right,top,height}=e.getBoundingClientRect();
 		return e.checkVisibility()&&![left+8,right-8].every(x=>e.contains(document.elementFromPoint(x,top+height/2)))
 	}).map(e=>"`+name+` hides "+e.textContent)`, "")

@@ -102,7 +102,7 @@ func TestReadingPane(t *testing.T) {
 			document.querySelector(".rows [aria-current] .subject").textContent===%[1]q&&document.querySelector(".rows").checkVisibility()`, subject))
 	}
 	logIn(t, ctx, at, "ann@example.org")
-	clickOn(t, ctx, `document.querySelector("[value=pane]")`)
+	choose(t, ctx, ".view", "Turn on reading pane")
 	until(t, ctx, `document.readyState==="complete"&&document.querySelector(".vacant")`)
 	script(t, ctx, `document.querySelector(".mail").scrollTop=900`)
 	clickOn(t, ctx, rowWith("Topic 14")+`.querySelector(".subject")`)

@@ -7,6 +7,10 @@ VERSION := $(shell git describe --abbrev=12 --tags --always --dirty 2>/dev/null 
 FUZZTIME ?= 5s
 ROUNDS ?= 20
 
+# The last release, and the last one whose shards have to be converted.
+RELEASED ?= 5507605d
+UNCONVERTED ?= ea13223a
+
 # .ci/run sets this to .ci/record, which notes how to repeat a failed command.
 RECORD ?=
 
@@ -61,7 +65,6 @@ check: apidiff
 	$(RECORD) go test -count=1 .
 
 # Fails if the Go API is incompatible with that of the last release.
-RELEASED ?= ea13223a
 apidiff:
 	.ci/apidiff $(RELEASED)
 
@@ -194,14 +197,14 @@ powercut:
 # for HOURS. An interrupted long run resumes from chaos.json and chaos-pair.json.
 # CONVERT_FROM creates the clusters, so that there is mail to convert; if empty, this version does.
 HOURS ?=
-CONVERT_FROM ?= ea13223a
+CONVERT_FROM ?= $(UNCONVERTED)
 chaos:
 	go run ./test/chaos -convert-from '$(CONVERT_FROM)' $(if $(HOURS),-for $(HOURS)h -hold 8s -state chaos.json) $(CHAOS)
 
 # Needs root and the Git history: creates a cluster with each release in OLD, then
 # upgrades and grows it under load. For those that are also in OLD_PAIR, it then upgrades a pair.
-OLD ?= 7a86548 7a12bbb b97f8a6 3bd9d02 ea13223a
-OLD_PAIR ?= b97f8a6 3bd9d02 ea13223a
+OLD ?= 7a86548 7a12bbb b97f8a6 3bd9d02 ea13223a 5507605d
+OLD_PAIR ?= b97f8a6 3bd9d02 ea13223a 5507605d
 outgrow:
 	set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; for old in $(OLD); do \
 		echo "upgrading from $$old"; mkdir $$dir/$$old; git archive $$old | tar -x -C $$dir/$$old; \
@@ -211,17 +214,31 @@ outgrow:
 
 # Needs root and the Git history: on one, two and three nodes under load, upgrades from a release,
 # goes back, upgrades again and finalizes. ROUND_TRIP_FROM is a commit hash or the path of a binary.
-ROUND_TRIP_FROM ?= ea13223a
+ROUND_TRIP_FROM ?= $(RELEASED)
 .PHONY: round-trip
 round-trip:
 	go run ./test/chaos -round-trip $(ROUND_TRIP_FROM) -rate 20 $(CHAOS)
+
+# The same, with a cluster level to finalize and shards to convert.
+.PHONY: round-trip-convert
+round-trip-convert:
+	$(MAKE) round-trip ROUND_TRIP_FROM=$(UNCONVERTED)
+
+# Fills the build cache for chaos and round-trip, with the flags of test/process.BuildCommit.
+.PHONY: releases-compile
+releases-compile:
+	set -e; dir=$$(mktemp -d); trap 'rm -rf $$dir' EXIT; for old in $(UNCONVERTED) $(RELEASED); do \
+		git cat-file -e $$old 2>/dev/null || continue; \
+		mkdir -p $$dir/$$old; git archive $$old | tar -x -C $$dir/$$old; \
+		go list -C $$dir/$$old -trimpath -buildvcs=false -export -deps ./cmd/covey >/dev/null; \
+	done
 
 # Needs root and the Git history: upgrades and converts three nodes that store MESSAGES messages, and
 # prints the latency of deliveries meanwhile. FILLED=DIR keeps the filled cluster for the next run.
 MESSAGES ?= 1000000
 .PHONY: large-upgrade
 large-upgrade:
-	go run ./test/chaos -round-trip $(ROUND_TRIP_FROM) -messages $(MESSAGES) -filled '$(FILLED)' -rate 100 -hold 1m $(CHAOS)
+	go run ./test/chaos -round-trip $(UNCONVERTED) -messages $(MESSAGES) -filled '$(FILLED)' -rate 100 -hold 1m $(CHAOS)
 
 # Whether chaos would notice: a program with a planted bug each time, until it is
 # caught. MUTANTS='quorum-of-one local-uid' for some of them.
@@ -240,6 +257,6 @@ mutate:
 # Runs every step even if one fails. Fuzzing comes last because it takes hours.
 NIGHTLY_FUZZTIME ?= 10m
 nightly:
-	failed=0; for target in build test check chart race scenarios scenarios-long browsers pods-long model meetings faulty-imports bench-rows-short powercut chaos outgrow round-trip bench fuzz; do \
+	failed=0; for target in build test check chart race scenarios scenarios-long browsers pods-long model meetings faulty-imports bench-rows-short powercut chaos outgrow round-trip round-trip-convert bench fuzz; do \
 		$(RECORD) $(MAKE) -k $$target ROUNDS=200 CHAOS='-for 30m' FUZZTIME=$(NIGHTLY_FUZZTIME) || failed=1; \
 	done; exit $$failed

@@ -23,13 +23,14 @@ const (
 )
 
 // A trip is the -round-trip scenario: an operator tries the new version, goes back to the old one,
-// upgrades again and finalizes.
+// upgrades again and finalizes. If both versions have the same level, the way back must stay open instead.
 type trip struct {
 	c              *cluster
 	oldBin, newBin string
 	manual         *host // on three nodes, the only one that has manualFinalize
 	ids            map[*host]string
 
+	oldLevel   uint32            // the highest that the old version supports
 	level      uint32            // the cluster level that all nodes must report
 	oldFormats map[*host]formats // as the old version first wrote them
 
@@ -44,22 +45,24 @@ func (t *trip) run(ctx context.Context, round func(fault) error) error {
 		return err
 	}
 	three := t.c.nodes > pairNodes
+	sameLevel := t.sameLevel()
 	steps := []struct {
 		what            string
 		do              func() error
 		skip            bool
 		clean, conflict bool // see fault
 	}{
-		{what: "use of the old version", do: t.use},
+		{what: "use of the old version", do: inOrder(t.use, t.awaitEarlyPacking)},
 		{what: "upgrade", do: t.upgrade, clean: three},
-		{what: "stop of the only manual node", do: t.stopManual, skip: !three},
-		{what: "use of the new version", do: inOrder(t.use, t.compareContents)},
+		{what: "stop of the only manual node", do: t.stopManual, skip: !three || sameLevel},
+		{what: "use of the new version", do: inOrder(t.use, t.awaitEarlyPacking, t.compareContents)},
 		{what: "downgrade", do: t.downgrade, clean: three},
 		{what: "restore and use with the old version", do: inOrder(t.restore, t.use)},
 		{what: "second upgrade", do: t.upgradeAgain, clean: three},
-		{what: "finalization", do: t.finalizeAndCrash, skip: three},
-		{what: "finalization while a node is down", do: t.finalizeWithoutOne, skip: !three, conflict: true},
-		{what: "old version on finalized data", do: inOrder(t.awaitPacking, t.oldVersionExits, t.use)},
+		{what: "finalization", do: t.finalizeAndCrash, skip: three || sameLevel},
+		{what: "finalization while a node is down", do: t.finalizeWithoutOne, skip: !three || sameLevel, conflict: true},
+		{what: "old version on finalized data", do: inOrder(t.awaitPacking, t.oldVersionExits, t.use), skip: sameLevel},
+		{what: "each version after a crash of the other", do: t.alternateAfterCrashes, skip: !sameLevel},
 	}
 	var rounds []fault
 	for i, s := range steps {
@@ -100,11 +103,15 @@ func (t *trip) prepare() error {
 			h.env = append(h.env, manualFinalize)
 		}
 	}
-	if t.level >= feature.Newest {
-		return fmt.Errorf("the old version supports level %d, so there is nothing to finalize", t.level)
+	t.oldLevel = t.level
+	if t.oldLevel > feature.Newest {
+		return fmt.Errorf("the old version supports level %d, so it is newer than this one", t.oldLevel)
 	}
 	return inOrder(t.createWitness, t.scheduleBackups)()
 }
+
+// sameLevel reports whether the upgrade has nothing to finalize.
+func (t *trip) sameLevel() bool { return t.oldLevel == feature.Newest }
 
 // upgrade ends with the manual node, so the level must not rise between the moments at which the
 // cluster learns its version and its setting.
@@ -119,11 +126,18 @@ func (t *trip) upgradeAgain() error {
 	if err := t.roll(t.newBin, t.c.hosts, t.checkLevel); err != nil {
 		return err
 	}
+	if t.sameLevel() {
+		return nil
+	}
 	return t.levelHolds()
 }
 
 func (t *trip) downgrade() error {
-	if err := t.roll(t.oldBin, t.manualLast(), inOrder(t.finalizeFails, t.checkMixed)); err != nil {
+	finalize := t.finalizeFails
+	if t.sameLevel() {
+		finalize = t.finalize
+	}
+	if err := t.roll(t.oldBin, t.manualLast(), inOrder(finalize, t.checkMixed)); err != nil {
 		return err
 	}
 	return t.checkTwoFactor(t.c.main())
@@ -163,7 +177,7 @@ func (t *trip) install(h *host, bin string) error {
 			return err
 		}
 	}
-	if err := checkUnconverted(h); err != nil {
+	if err := t.checkLayout(h); err != nil {
 		return err
 	}
 	found, err := readFormats(h.data)
@@ -210,7 +224,7 @@ func (t *trip) startAll() error {
 	return t.c.awaitSettled()
 }
 
-// awaitVersions waits until the nodes that run the new version know which others do.
+// awaitVersions waits until the nodes that run the new version know the level of each node.
 func (t *trip) awaitVersions() error {
 	return t.await("the nodes' versions to be recorded", func() error {
 		upgraded := t.running(t.newBin)
@@ -221,7 +235,8 @@ func (t *trip) awaitVersions() error {
 			}
 			for _, p := range s.Peers {
 				isNew := slices.ContainsFunc(upgraded, func(u *host) bool { return t.ids[u] == p.Node })
-				if isNew != (p.Level == feature.Newest) {
+				wantNewest := isNew || t.sameLevel()
+				if wantNewest != (p.Level == feature.Newest) {
 					return fmt.Errorf("%s reports level %d for node %s", h.name, p.Level, p.Node)
 				}
 			}
@@ -270,10 +285,13 @@ func (t *trip) checkMixed() error {
 	return inOrder(t.compareContents, t.checkKept)()
 }
 
+// compareContents also compares the replicas of the two versions, if the old one computes digests.
 func (t *trip) compareContents() error {
 	var old []string
-	for _, h := range t.running(t.oldBin) {
-		old = append(old, t.ids[h])
+	if !feature.ContentDigests.On(t.oldLevel) {
+		for _, h := range t.running(t.oldBin) {
+			old = append(old, t.ids[h])
+		}
 	}
 	return compareContents(t.running(t.newBin)[0], t.c.nodes, old)
 }

@@ -52,6 +52,19 @@ func (t *trip) finalizeAndCrash() error {
 	return t.start(h, t.newBin)
 }
 
+// alternateAfterCrashes checks that finalizing without a new level keeps the way back open, and that each
+// version replays the log of the other.
+func (t *trip) alternateAfterCrashes() error {
+	h := t.c.main()
+	crashInto := func(bin string) func() error {
+		return func() error {
+			h.kill()
+			return t.start(h, bin)
+		}
+	}
+	return inOrder(t.finalize, t.changeWitness, crashInto(t.oldBin), t.checkKept, t.changeWitness, crashInto(t.newBin))()
+}
+
 // finalizeWithoutOne finalizes while the manual node is down. That node's data is still in the old
 // formats, so the old version can open it, and the other nodes have to keep it out.
 func (t *trip) finalizeWithoutOne() error {

@@ -3,10 +3,27 @@ package main
 import (
 	"fmt"
 
+	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/test/internal/packtest"
 )
 
-// checkUnconverted checks the files of a stopped node before the finalization.
+// checkLayout checks the files of a stopped node before the finalization. If the old version packs mail,
+// each version must get packs from the other.
+func (t *trip) checkLayout(h *host) error {
+	if feature.Packing.On(t.oldLevel) {
+		return checkPacked(h)
+	}
+	return checkUnconverted(h)
+}
+
+// awaitEarlyPacking is awaitPacking if that needs no finalization.
+func (t *trip) awaitEarlyPacking() error {
+	if !feature.Packing.On(t.oldLevel) {
+		return nil
+	}
+	return t.awaitPacking()
+}
+
 func checkUnconverted(h *host) error {
 	layout, err := packtest.ReadLayout(h.data)
 	if err == nil && !layout.IsUnconverted() {

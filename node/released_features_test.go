@@ -19,6 +19,7 @@ import (
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/transfer"
 )
@@ -42,16 +43,27 @@ type release struct {
 	checkAdded func(*testing.T, *Node)
 }
 
-func eachRelease(t *testing.T, test func(*testing.T, release)) {
-	for _, r := range []release{
+// eachRelease runs a test with every sample, or if quick with the newest, which contains all the others.
+func eachRelease(t *testing.T, quick bool, test func(*testing.T, release)) {
+	releases := []release{
 		{"7a12bbb", 2, []string{releasedQueued}, 1, func(*testing.T, *Node) {}},
 		{"b97f8a6", 3, []string{releasedQueued, "onhold@elsewhere.test held 0"}, 1018, checkReleasedPeople},
 		{"3bd9d02", 4, []string{releasedQueued, "onhold@elsewhere.test held 0"}, 1005, withCalendarsOf("3bd9d02")},
 		{"ea13223a", 5, []string{releasedQueued, "onhold@elsewhere.test held 0"}, 1005, withCalendarsOf("ea13223a")},
-	} {
+		{"5507605d", 6, []string{
+			"client@faraway.test held 1", "friend@faraway.test held 1", releasedQueued, "onhold@elsewhere.test held 0", "tickets@tools.example held 2",
+		}, 1005, withCalendarsOf("5507605d")},
+	}
+	if quick {
+		releases = releases[len(releases)-1:]
+	}
+	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) { test(t, r) })
 	}
 }
+
+// decade is a little less than the time for which the newer samples keep deleted mail and sessions.
+const decade = 9 * 365 * 24 * time.Hour
 
 // releasedWithin reports whether the sample is younger than d. What expires can be checked only until then.
 func releasedWithin(d time.Duration) bool {
@@ -60,16 +72,20 @@ func releasedWithin(d time.Duration) bool {
 
 func runReleased(t *testing.T, dir string) *Node {
 	t.Helper()
+	return run(t, releasedConfig(dir))
+}
+
+func releasedConfig(dir string) Config {
 	cfg := onTheWeb(config(dir))
 	cfg.Listen.Console, cfg.Listen.ManageSieve = []string{"127.0.0.1:0"}, []string{"127.0.0.1:0"}
-	return run(t, cfg)
+	return cfg
 }
 
 // The data directory keeps its features, and its backups continue the released repository.
 // TestReleasedFoldersOpen checks its mail.
 func TestReleasedFeatures(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, testReleasedFeatures)
+	eachRelease(t, servertest.Quick(), testReleasedFeatures)
 }
 
 func testReleasedFeatures(t *testing.T, r release) {
@@ -95,7 +111,7 @@ func testReleasedFeatures(t *testing.T, r release) {
 
 func TestReleasedBackupRestores(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, testReleasedBackupRestores)
+	eachRelease(t, servertest.Quick(), testReleasedBackupRestores)
 }
 
 func testReleasedBackupRestores(t *testing.T, r release) {
@@ -179,9 +195,10 @@ func checkReleasedFeatures(t *testing.T, n *Node) {
 	if f := call(t, n, ops.UserShow, admin.Name{Name: erinAddr}).Forward; f != nil {
 		got["forwarding"] = *f.To
 	}
-	for _, name := range []string{"accounts", "aliases"} { // see checkReleasedPeople, checkReleasedCalendars and TestReleasedOffice
+	for _, name := range []string{"accounts", "aliases", "roles"} { // other tests check the domains of later samples
 		got[name] = slices.DeleteFunc(got[name], func(row string) bool {
-			return strings.Contains(row, peopleDomain) || strings.Contains(row, calendarsDomain) || strings.Contains(row, officeDomain)
+			address, _, _ := strings.Cut(row, ":")
+			return !strings.HasSuffix(address, "@example.org")
 		})
 	}
 	want := map[string][]string{

@@ -77,17 +77,27 @@ func checkOfficeReply(t *testing.T, n *Node) {
 }
 
 func checkOfficeUndelete(t *testing.T, n *Node, want map[string]string) {
-	before := readOfficeMail(t, n, patAddr).Folders
-	call(t, n, ops.Undelete, admin.UndeleteRequest{DeletedRequest: admin.DeletedRequest{Name: patAddr}})
+	got := recoveredBy(t, n, patAddr, func() { undeleteAll(t, n, patAddr) })
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("recovered mail (-want +got):\n%s", diff)
+	}
+}
+
+func undeleteAll(t *testing.T, n *Node, address string) {
+	call(t, n, ops.Undelete, admin.UndeleteRequest{DeletedRequest: admin.DeletedRequest{Name: address}})
+}
+
+// recoveredBy returns the number and a checksum of the messages that an action adds to each folder.
+func recoveredBy(t *testing.T, n *Node, address string, action func()) map[string]string {
+	before := readOfficeMail(t, n, address).Folders
+	action()
 	got := make(map[string]string)
-	for name, folder := range readOfficeMail(t, n, patAddr).Folders {
+	for name, folder := range readOfficeMail(t, n, address).Folders {
 		maps.DeleteFunc(folder.Messages, func(uid uint64, _ string) bool { return before[name].Messages[uid] != "" })
 		rows := slices.Sorted(maps.Values(folder.Messages))
 		got[name] = fmt.Sprintf("%d %s", len(rows), officeSum(pythonList(rows, pythonString)))
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("recovered mail (-want +got):\n%s", diff)
-	}
+	return got
 }
 
 // An officeIMAP is a session with QRESYNC that changes nothing.
@@ -201,10 +211,10 @@ func (c officeIMAP) changesSince(modSeq uint64) string {
 	return fmt.Sprintf("%d changed, %d vanished, %s", len(changed), len(vanished), sum)
 }
 
-// search sums up the UIDs that a query finds in the Inbox.
-func (c officeIMAP) search(query string) string {
+// found sums up the UIDs that a SEARCH or SORT command finds in the Inbox.
+func (c officeIMAP) found(command string) string {
 	c.run("EXAMINE INBOX")
-	uids := strings.Fields(c.run("UID SEARCH " + query)[0].Text)[1:]
+	uids := strings.Fields(c.run("UID " + command)[0].Text)[1:]
 	asBytes := func(uid string) string { return "b" + pythonString(uid) }
 	return fmt.Sprintf("%d %s", len(uids), officeSum(pythonList(uids, asBytes)))
 }

@@ -6,13 +6,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/davclient"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -41,8 +41,19 @@ type officeCalendar struct {
 }
 
 // An upgrade keeps everything that clients have cached, and deleted mail. A restore keeps the rest.
+// The mail is converted and packed in the sample of 5507605d.
 func TestReleasedOffice(t *testing.T) {
 	t.Parallel()
+	commits := []string{"ea13223a", "5507605d"}
+	if servertest.Quick() {
+		commits = commits[:1]
+	}
+	for _, commit := range commits {
+		t.Run(commit, func(t *testing.T) { testReleasedOffice(t, commit) })
+	}
+}
+
+func testReleasedOffice(t *testing.T, commit string) {
 	b, err := os.ReadFile("testdata/released/office/ea13223a.json")
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +67,7 @@ func TestReleasedOffice(t *testing.T) {
 	delete(hall.Objects, "clash.ics")
 	delete(hall.ETags, "clash.ics")
 	t.Run("data directory", func(t *testing.T) {
-		dir := unpack(t, "testdata/released/ea13223a.tar.gz")
+		dir := unpack(t, "testdata/released/"+commit+".tar.gz")
 		n := runReleased(t, dir)
 		want.check(t, n)
 		if err := n.Stop(); err != nil {
@@ -66,13 +77,13 @@ func TestReleasedOffice(t *testing.T) {
 		want.check(t, n)
 		checkOfficeMeetings(t, n)
 		checkOfficeReply(t, n)
-		if releasedWithin(9 * 365 * 24 * time.Hour) {
+		if releasedWithin(decade) {
 			checkOfficeUndelete(t, n, want.Recovered)
 		}
 	})
 	t.Run("backup", func(t *testing.T) {
 		dir := t.TempDir()
-		restoreLatest(t, releasedRepository(t, release{commit: "ea13223a"}), dir)
+		restoreLatest(t, releasedRepository(t, release{commit: commit}), dir)
 		n := runReleased(t, dir)
 		want.check(t, n, cmpopts.IgnoreFields(officeFolder{}, "Sync"), cmpopts.IgnoreFields(officeCalendar{}, "ETags"))
 		checkOfficeMeetings(t, n)
@@ -95,7 +106,7 @@ func (want releasedOffice) check(t *testing.T, n *Node, opts ...cmp.Option) {
 	}
 	pat := openOfficeIMAP(t, n, patAddr)
 	for query := range want.Searches {
-		got.Searches[query] = pat.search(query)
+		got.Searches[query] = pat.found("SEARCH " + query)
 	}
 	for user, person := range want.People {
 		got.People[user] = readOfficePerson(t, n, user, person.Calendars)
@@ -174,8 +185,13 @@ type officeDAV struct {
 
 func openOfficeDAV(t *testing.T, n *Node, user string) officeDAV {
 	t.Helper()
+	return openDAV(t, n, user+officeDomain)
+}
+
+func openDAV(t *testing.T, n *Node, user string) officeDAV {
+	t.Helper()
 	_, address := addr(t, n, "http")
-	c := davclient.Client{HTTP: &browse(t, n, "http").Client, URL: "http://" + address, User: user + officeDomain, Password: "secret"}
+	c := davclient.Client{HTTP: &browse(t, n, "http").Client, URL: "http://" + address, User: user, Password: "secret"}
 	homes, err := c.Discover(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,16 +10,21 @@ import (
 
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 )
 
-// Every released data directory gives the same replies before, during and after its conversion and packing.
+// Every unconverted data directory gives the same replies before, during and after its conversion and packing.
 func TestReleasedMailSurvivesPacking(t *testing.T) {
 	pagesize.Set(t, 4)
 	archives, err := filepath.Glob("testdata/released/*.tar.gz")
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("released data directories: %d, %v", len(archives), err)
+	}
+	archives = slices.DeleteFunc(archives, func(path string) bool { return strings.Contains(path, "5507605d") }) // already packed
+	if servertest.Quick() {
+		archives = []string{"testdata/released/88795e3-killed.tar.gz", "testdata/released/ea13223a.tar.gz"}
 	}
 	for _, path := range archives {
 		name := strings.TrimSuffix(path, ".tar.gz")

@@ -54,6 +54,7 @@ func (s *startup) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveAdmin serves the admin socket. Until the node accepts operations, each fails with the current step.
+// admin.Client recognizes that response by its status and content type, and may repeat the request.
 func (s *startup) serveAdmin(w http.ResponseWriter, r *http.Request) {
 	if h := s.admin.Load(); h != nil {
 		(*h).ServeHTTP(w, r)

@@ -89,6 +89,7 @@ func (c *checkCmd) check(ctx context.Context, dir string) (admin.CheckResult, er
 		return res, err
 	}
 	client := admin.NewClient(filepath.Clean(dir))
+	client.StartTimeout = startTimeout
 	defer client.Close()
 	return ops.NodeCheck.Call(ctx, client, admin.Empty{})
 }

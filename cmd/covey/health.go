@@ -17,7 +17,7 @@ type healthCmd struct {
 // Run returns an error unless the node is ready. It serves as a health check for containers and
 // systemd units that have no HTTP client.
 func (c *healthCmd) Run(ctx context.Context, io stdio) error {
-	h, err := call(ctx, c.dataFlags, ops.NodeHealth, admin.Empty{})
+	h, err := call(ctx, c.withoutWaiting(), ops.NodeHealth, admin.Empty{})
 	if c.Alive {
 		if dir, _ := c.dir(); err != nil && !node.Runs(dir) {
 			return err

@@ -37,6 +37,7 @@ func (c *initCmd) populate(ctx context.Context, io stdio, cfg node.Config, passw
 	}
 	client := admin.NewClient(r.Data)
 	client.Start, client.Runs = r.Start, func() bool { return node.Runs(r.Data) }
+	client.StartTimeout = startTimeout
 	defer client.Close()
 	if err := c.createAccount(ctx, io, client, password); err != nil {
 		return err

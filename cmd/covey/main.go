@@ -271,10 +271,20 @@ type dataFlags struct {
 	Config string `help:"Configuration file that specifies the data directory (default: /etc/covey/covey.toml, if it exists)." placeholder:"FILE"`
 	JSON   bool   `help:"Print JSON." name:"json"`
 
-	env environ
+	env    environ
+	noWait bool // see withoutWaiting
 }
 
 func (f *dataFlags) setEnviron(env environ) { f.env = env }
+
+// startTimeout is how long a command waits for a node that is starting.
+const startTimeout = time.Minute
+
+// withoutWaiting is for commands that report what a starting node is doing, or have their own time limit.
+func (f dataFlags) withoutWaiting() dataFlags {
+	f.noWait = true
+	return f
+}
 
 // client returns an admin client for the node. The caller must close it.
 func (f dataFlags) client() (*admin.Client, error) {
@@ -286,6 +296,9 @@ func (f dataFlags) client() (*admin.Client, error) {
 	c.Start = f.source().startHint(dir)
 	c.Runs = func() bool { return node.Runs(dir) }
 	c.Refusal = func() error { return f.source().startRefusal(dir) }
+	if !f.noWait {
+		c.StartTimeout = startTimeout
+	}
 	return c, nil
 }
 

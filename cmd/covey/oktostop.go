@@ -104,7 +104,11 @@ func (c *nodeOKToStopCmd) status(ctx context.Context) (s admin.Status, err error
 	if c.URL != "" {
 		s, err = fetchStatus(ctx, c.URL)
 	} else {
-		s, err = call(ctx, c.dataFlags, ops.NodeStatus, admin.Empty{})
+		flags := c.dataFlags
+		if c.Wait > 0 {
+			flags = flags.withoutWaiting()
+		}
+		s, err = call(ctx, flags, ops.NodeStatus, admin.Empty{})
 	}
 	if err == nil && s.Reason == control.ErrRemoved.Error() {
 		err = fmt.Errorf("node %s was removed from the cluster, and does not know its state: query another node", admin.NodeLabel(s.Node, s.Hostname))

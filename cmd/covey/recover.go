@@ -181,7 +181,7 @@ func (f dataFlags) awaitRenewal(ctx context.Context, io stdio, clusterID string,
 	const pollInterval, reportInterval = 100 * time.Millisecond, 5 * time.Second
 	left, progressed, reported := -1, time.Now(), time.Now()
 	for {
-		s, err := call(ctx, f, ops.NodeStatus, admin.Empty{})
+		s, err := call(ctx, f.withoutWaiting(), ops.NodeStatus, admin.Empty{})
 		switch {
 		case err != nil:
 		case clusterID != "" && (s.Cluster != clusterID || !s.Ready):

@@ -29,7 +29,7 @@ const statusTimeout = 20 * time.Second
 func (c *statusCmd) Run(ctx context.Context, io stdio) error {
 	callCtx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	s, err := call(callCtx, c.dataFlags, ops.NodeStatus, admin.Empty{})
+	s, err := call(callCtx, c.withoutWaiting(), ops.NodeStatus, admin.Empty{})
 	if errors.Is(callCtx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("the node is running but has not responded for %v: the process may be suspended, or its disk may be hanging", statusTimeout)
 	}

@@ -90,6 +90,9 @@ type Client struct {
 	Runs func() bool
 	// Refusal returns why the stopped node would refuse to start, or nil. It is optional, like Runs.
 	Refusal func() error
+	// StartTimeout is how long each call waits for a node that has opened its socket and is still starting.
+	// With the default of zero, the call fails with the node's current step. Set it before the first call.
+	StartTimeout time.Duration
 
 	data string
 	http http.Client
@@ -129,7 +132,7 @@ func (c *Client) Do(ctx context.Context, name string, req, resp any) error {
 		return fmt.Errorf("create %s request: %w", name, err)
 	}
 	r.Header.Set("Content-Type", "application/json")
-	httpResp, err := c.http.Do(r)
+	httpResp, err := c.send(r)
 	if err != nil {
 		return c.explain(err)
 	}

@@ -50,7 +50,7 @@ func (c *Client) DumpDirectory(ctx context.Context, fn func(*directory.Dump) err
 	if err != nil {
 		return fmt.Errorf("create %s request: %w", DirectoryDump, err)
 	}
-	resp, err := c.http.Do(r)
+	resp, err := c.send(r)
 	if err != nil {
 		return c.explain(err)
 	}

@@ -48,7 +48,7 @@ func (c *Client) Transfer(ctx context.Context, shard covey.ShardID, request []by
 	if err != nil {
 		return nil, fmt.Errorf("create transfer request: %w", err)
 	}
-	resp, err := c.http.Do(r)
+	resp, err := c.send(r)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()

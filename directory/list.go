@@ -12,7 +12,7 @@ const MaxPage = 10_000
 // A Page selects part of a listing. Listings are sorted by domain and then by local part.
 type Page struct {
 	Domain string        // restrict to this domain, unless empty
-	Prefix string        // restrict to local parts with this prefix
+	Prefix string        // restrict to local parts with this prefix, in any Unicode spelling
 	After  covey.Address // start after this address; zero starts at the beginning
 	Limit  int           // maximum number of entries; 0 or more than MaxPage means MaxPage
 }
@@ -55,12 +55,30 @@ func (p Page) each(s *State, list func(domain, after string, limit int) (int, er
 	return nil
 }
 
+// listPrefixes joins the lists for several prefixes, up to limit entries.
+func listPrefixes[T any](prefixes []string, limit int, list func(prefix string, limit int) ([]T, error)) ([]T, error) {
+	var all []T
+	for _, prefix := range prefixes {
+		part, err := list(prefix, limit-len(all))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, part...)
+		if len(all) >= limit {
+			break
+		}
+	}
+	return all, nil
+}
+
 // Accounts returns a page of accounts. It returns NotFound if p.Domain is not a local domain.
 func (s *Service) Accounts(p Page) ([]Account, error) {
 	var all []Account
 	prefix := covey.Address{Local: p.Prefix}.Key().Local
 	err := p.each(s.state, func(domain, after string, limit int) (int, error) {
-		list, err := s.state.accounts(domain, prefix, after, limit)
+		list, err := listPrefixes(speller{s.state}.prefixes(domain, prefix), limit, func(prefix string, limit int) ([]Account, error) {
+			return s.state.accounts(domain, prefix, after, limit)
+		})
 		all = append(all, list...)
 		return len(list), err
 	})
@@ -94,7 +112,9 @@ func (s *Service) Aliases(p Page) ([]Alias, error) {
 				limit--
 			}
 		}
-		list, err := s.state.aliases(domain, prefix, after, limit)
+		list, err := listPrefixes(speller{s.state}.prefixes(domain, prefix), limit, func(prefix string, limit int) ([]Alias, error) {
+			return s.state.aliases(domain, prefix, after, limit)
+		})
 		all = append(all, list...)
 		return len(all) - before, err
 	})

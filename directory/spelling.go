@@ -3,6 +3,7 @@ package directory
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -91,6 +92,34 @@ func (s speller) notComposed(composed covey.Address) []string {
 	s.state.viewMu.Lock()
 	defer s.state.viewMu.Unlock()
 	return s.state.spellings[spellingKey{s.state.domains[composed.Domain].id, composed.Local}]
+}
+
+// prefixes returns the prefixes that select the local parts which start with a text in any spelling: the
+// text itself, its NFC, and each matching local part that is not stored in NFC. They are sorted and none
+// starts with another, so their lists follow each other in order.
+func (s speller) prefixes(domain, text string) []string {
+	list := []string{text}
+	if charset.IsASCII(text) {
+		return list
+	}
+	composed := norm.NFC.String(text)
+	list = append(list, composed)
+	s.state.viewMu.Lock()
+	defer s.state.viewMu.Unlock()
+	id := s.state.domains[domain].id
+	for key, stored := range s.state.spellings {
+		if key.domain == id && strings.HasPrefix(key.local, composed) {
+			list = append(list, stored...)
+		}
+	}
+	slices.Sort(list)
+	distinct := list[:1]
+	for _, prefix := range list[1:] {
+		if !strings.HasPrefix(prefix, distinct[len(distinct)-1]) {
+			distinct = append(distinct, prefix)
+		}
+	}
+	return distinct
 }
 
 // lookupAnySpelling is like State.lookup, but also finds an entry that is stored in another spelling.

@@ -49,8 +49,7 @@ func (s *Service) Alias(_ context.Context, name string) (admin.Alias, error) {
 	return s.describeAlias(a)
 }
 
-// Aliases returns a page of aliases. The directory ignores the page's prefix for aliases, so the
-// filtering is done here.
+// Aliases returns a page of aliases.
 func (s *Service) Aliases(ctx context.Context, p admin.Page) ([]admin.Alias, error) {
 	page, err := naming.DirectoryPage(s.cfg.Directory, p)
 	if err != nil {
@@ -58,17 +57,14 @@ func (s *Service) Aliases(ctx context.Context, p admin.Page) ([]admin.Alias, err
 	}
 	list := []admin.Alias{}
 	limit := page.Limit
-	prefix := covey.Address{Local: page.Prefix}.Key().Local
 	var describeErr error
 	err = s.eachAlias(ctx, page, func(a directory.Alias) bool {
-		if strings.HasPrefix(a.Address.Local, prefix) {
-			alias, err := s.describeAlias(a)
-			switch {
-			case err == nil:
-				list = append(list, alias)
-			case !errors.Is(err, covey.NotFound): // removed meanwhile
-				describeErr = err
-			}
+		alias, err := s.describeAlias(a)
+		switch {
+		case err == nil:
+			list = append(list, alias)
+		case !errors.Is(err, covey.NotFound): // removed meanwhile
+			describeErr = err
 		}
 		return len(list) < limit && describeErr == nil
 	})

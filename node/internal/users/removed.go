@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/node/admin"
@@ -28,12 +30,17 @@ func (s *Service) RemovedUsers(_ context.Context, p admin.RemovedPage) ([]admin.
 			return list, err
 		}
 		for _, after = range page {
-			if a := after.Address; inDomain(a, prefix) || strings.HasPrefix(a.Local, local) && (domain == "" || inDomain(a, domain)) {
+			if a := after.Address; inDomain(a, prefix) || hasPrefix(a.Local, local) && (domain == "" || inDomain(a, domain)) {
 				list = append(list, s.cfg.Undelete.DescribeRetained(after))
 			}
 		}
 	}
 	return list, nil
+}
+
+// hasPrefix reports whether a local part starts with a prefix in any Unicode spelling.
+func hasPrefix(local, prefix string) bool {
+	return strings.HasPrefix(local, prefix) || strings.HasPrefix(norm.NFC.String(local), norm.NFC.String(prefix))
 }
 
 // ReviveUser brings back a removed account with its mail, but without app passwords or sessions.

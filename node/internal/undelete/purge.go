@@ -45,14 +45,14 @@ func (s *Service) PurgeUser(ctx context.Context, name string) (admin.Removed, er
 	case len(retained) > 1:
 		return admin.Removed{}, covey.Errorf(covey.Invalid, "%d removed accounts had the address %s; find the ID with `covey user list --removed %s` and specify it as id:N", len(retained), name, name)
 	}
-	if err := checkSpelling(name, retained[0].Account); err != nil {
+	if err := s.checkSpelling(name, retained[0].Account, 1); err != nil {
 		return admin.Removed{}, err
 	}
 	return admin.Removed{ID: retained[0].ID}, s.PurgeRetained(ctx, retained[0])
 }
 
 func (s *Service) purgeCurrent(ctx context.Context, name string, a directory.Account) (admin.Removed, error) {
-	if err := cmp.Or(checkSpelling(name, a), s.checkCopies(a.ID)); err != nil {
+	if err := cmp.Or(s.checkSpelling(name, a, 0), s.checkCopies(a.ID)); err != nil {
 		return admin.Removed{}, err
 	}
 	d, err := s.cfg.Directory.RemoveAccount(ctx, a.Address)

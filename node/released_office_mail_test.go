@@ -111,14 +111,15 @@ func openOfficeIMAP(t *testing.T, n *Node, address string) officeIMAP {
 	return c
 }
 
-// run returns the untagged responses to a command.
+// run returns the untagged responses to a command, without the progress reports of a slow search.
 func (c officeIMAP) run(command string) []mailclient.Response {
 	c.t.Helper()
 	list, err := c.IMAP(command)
 	if err != nil {
 		c.t.Fatalf("%s: %v", command, err)
 	}
-	return list[:len(list)-1]
+	isProgress := func(r mailclient.Response) bool { return strings.HasPrefix(r.Text, "OK [INPROGRESS") }
+	return slices.DeleteFunc(list[:len(list)-1], isProgress)
 }
 
 func (c officeIMAP) number(text string) uint64 {

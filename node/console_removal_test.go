@@ -42,6 +42,7 @@ func TestConsoleRemovesOnlyWhatItShowed(t *testing.T) {
 	u.submit("Search", "query", "form:eve", "scope", "domain", "name", "example.org").expect(422, `value="form:eve"`, `"domain" selected`, `value="example.org"`)
 	u.submit("Search", "query", "from:eve", "scope", "all", "name", "example.org").expect(422, "leave the name empty")
 	u.submit("Search", "query", "from:eve", "scope", "account", "name", "bob@example.org").expect(200, "Found 0 messages", "!/mail/remove")
+	u.submit("Search", "query", "older_than:30m", "scope", "all", "name", "").expect(200, "Found 0 messages", "m means months")
 	u.submit("Search", "query", "from:eve", "scope", "domain", "name", "example.org")
 	u.expect(200, "Found 1 message", "&lt;b&gt;Pay now", "!<b>Pay", "!<i>", "!secret body", "Unread", "!permanent", "!incomplete", "!More accounts")
 

@@ -247,3 +247,17 @@ func TestInterruptedRemovalDoesNotClaimAnExactCount(t *testing.T) {
 	new(mailRemoveCmd).print(stdio{out: &out}, interrupted, 5)
 	wantText(t, out.String(), "removed at least 0 of 5 messages", "covey mail undo 0123456789ab")
 }
+
+func TestMailRemoveSparesArchivesAndExplainsItsQuery(t *testing.T) {
+	r := newPhishRig(t, "a", "journal")
+	r.run("route", "add", "journal", "example.org", "--to", "journal@example.org")
+	wantText(t, fails(t, "", "mail", "remove", "subject:phish -in:Archiv", "--all", "--yes", "--data", r.data), `has a folder "Archiv"`)
+
+	result := covey(t, "", "mail", "remove", "subject:phish newer_than:30m", "--all", "--yes", "--data", r.data)
+	wantText(t, result.out, "skipped 1 journal archive", "removed 1 message\n")
+	wantText(t, result.err, "in newer_than:30m, m means months, so the limit is 20")
+	if strings.Contains(result.out, "may not search") {
+		t.Errorf("the archive is reported as forbidden:\n%s", result.out)
+	}
+	wantText(t, r.run("mail", "remove", "subject:phish", "--account", "journal@example.org", "--yes"), "removed 1 message\n")
+}

@@ -67,7 +67,7 @@ func expectMarked(t *testing.T, through *Node, want ...string) {
 }
 
 func TestContentsDifferUntilRebuilt(t *testing.T) {
-	beside(t)
+	takesLongOrRaces(t)
 	simtime.Test(t, func(t *testing.T) {
 		c := Started(t, 3, Options{Shards: 2})
 		through := c.nodes[0]

@@ -20,7 +20,7 @@ import (
 // A restore keeps its lock when the shard's leader fails, against commands on another node.
 // It needs real time, because all tests share the channels of the backup decoder.
 func TestCopiesExcludeEachOther(t *testing.T) {
-	beside(t)
+	takesLongOrRaces(t)
 	ctx, c := t.Context(), Started(t, 3, Options{})
 	check := func(err error) {
 		t.Helper()

@@ -9,7 +9,7 @@ import (
 )
 
 func TestEraseReportsFormerMainNodeAndQueue(t *testing.T) {
-	t.Parallel()
+	takesLongOrRaces(t)
 	opts, _ := withRemoteDomain(t)
 	p := newSplitPair(t, opts.Configure)
 	former := p.old.Name()

@@ -112,7 +112,7 @@ func sendMarked(t *testing.T, n *Node, to, marker string, lines int) {
 }
 
 func TestErase(t *testing.T) {
-	t.Parallel()
+	takesLongOrRaces(t)
 	const purged, recoverable, live = "zqpurgedmarker", "zqrecoverablemarker", "zqlivemarker"
 	remote, dns := mxstub.New(t, mxstub.Config{Name: "mx.far.example"}), dnsstub.Start(t, time.Minute)
 	at := remote.Listen("127.0.0.1:0")

@@ -38,7 +38,7 @@ func openSessions(t *testing.T, n *Node, user string) map[string]*mailclient.Con
 // whichever node the client is and the command was given, also if the account was
 // enabled again at once. They go on when it has another quota.
 func TestSessionsEndWithThePassword(t *testing.T) {
-	beside(t)
+	takesLongOrRaces(t)
 	c := Started(t, 3, Options{})
 	user := Users()[0]
 	leader, others := leaderOf(t, c, user)

@@ -99,7 +99,7 @@ func TestPreviousVersionStopsBeforeItWrites(t *testing.T) {
 }
 
 func TestNodeThatMissedFinalization(t *testing.T) {
-	beside(t)
+	takesLongOrRaces(t)
 	c := heldUpgrade(t, 3)
 	first, manual := c.Nodes()[0], c.Nodes()[2]
 	c.Settle()

@@ -25,7 +25,7 @@ func leadsNothing(t *testing.T, c *Cluster, gone *Node) {
 // While the disk of one node is full, all users get mail, change it and read it, through every
 // node, and the directory is changed. Nothing that was acknowledged on the way is lost.
 func TestFullDiskHandsOver(t *testing.T) {
-	beside(t)
+	takesLongOrRaces(t)
 	c := Started(t, 3, Options{})
 	first := c.Nodes()[0].Status().Shards[0].Leader
 	full := c.Nodes()[slices.IndexFunc(c.Nodes(), func(n *Node) bool { return n.Name() == first })]

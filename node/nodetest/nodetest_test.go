@@ -66,6 +66,14 @@ func takesLong(t *testing.T) {
 	t.Parallel()
 }
 
+// takesLongOrRaces is like takesLong, but the test also runs under the race detector (-short).
+func takesLongOrRaces(t *testing.T) {
+	t.Helper()
+	if !testing.Short() {
+		takesLong(t)
+	}
+}
+
 // runOnce is like MustRun, but returns a result that is marked as incomplete.
 func runOnce[Req, Resp any](t *testing.T, n *Node, op ops.Op[Req, Resp], req Req) Resp {
 	t.Helper()
@@ -195,8 +203,7 @@ func TestKillLeader(t *testing.T) {
 // A restart of each node in good order breaks no transaction, and holds nobody up
 // for more than a second.
 func TestRestartEach(t *testing.T) {
-	beside(t)
-	notShort(t)
+	takesLong(t)
 	c := Started(t, 3, Options{})
 	load := c.Load(c.Nodes()...)
 	load.More(3)
@@ -297,8 +304,7 @@ func refusedInWords(t *testing.T, n *Node, lost, well string) {
 // RCPT, within a second of a kill and four of a pulled cable, and nobody waits for
 // it (design section 8).
 func TestOneReplica(t *testing.T) {
-	beside(t)
-	notShort(t)
+	takesLong(t)
 	c := Started(t, 3, Options{Replicas: 1})
 	victim, others := leaderOf(t, c, Users()[0])
 	led, rest := ledBy(t, c, victim)

@@ -147,8 +147,7 @@ func (e *elsewhere) victim() (victim *Node, to []int) {
 // The node that sends dies at each step of an attempt. Nothing is lost; what may have
 // arrived comes once more at most, and that is counted.
 func TestSenderDies(t *testing.T) {
-	beside(t)
-	notShort(t)
+	takesLong(t)
 	seeds := []uint64{1}
 	if *nightly {
 		seeds = []uint64{1, 2, 3, 4, 5, 6, 7, 8}

@@ -27,7 +27,7 @@ func corruptPacks(t *testing.T, c *Cluster, n *Node, box fullInbox, repair strin
 }
 
 func TestCorruptPackInCluster(t *testing.T) {
-	beside(t)
+	takesLongOrRaces(t)
 	simtime.Test(t, func(t *testing.T) {
 		const repair = "covey node replace OLD NEW"
 		c := Started(t, 3, Options{Shards: 2})

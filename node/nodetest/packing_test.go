@@ -59,7 +59,7 @@ func TestSchemaStaysUntilFinalization(t *testing.T) {
 }
 
 func TestPackingProgress(t *testing.T) {
-	beside(t)
+	takesLongOrRaces(t)
 	c := New(t, Options{Shards: 2, Configure: func(cfg *node.Config) {
 		packSoon(cfg)
 		cfg.Listen.Console = []string{servertest.Address(t)}

@@ -42,8 +42,7 @@ func withGoogle(t *testing.T) (*elsewhere, *mxstub.Server) {
 }
 
 func TestPauseShowsOnEveryNode(t *testing.T) {
-	beside(t)
-	notShort(t)
+	takesLong(t)
 	e, server := withGoogle(t)
 	const throttle = "421 4.7.28 Gmail has detected an unusual rate of mail originating from your IP address."
 	server.Script(func(line string) mxstub.Step {
@@ -91,8 +90,7 @@ func TestPauseShowsOnEveryNode(t *testing.T) {
 }
 
 func TestClusterObeysLimitForReceiver(t *testing.T) {
-	beside(t)
-	notShort(t)
+	takesLong(t)
 	e, server := withGoogle(t)
 	operator := newAPIClient(t, e.Nodes()[1], admin.Operator)
 	operator.want(200, "PATCH /receiver-limits/d0.example", `{"connections":1,"per_connection":1}`, `"receiver":"google.com"`)

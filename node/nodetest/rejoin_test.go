@@ -102,7 +102,7 @@ func (p splitPair) moveAway(n *Node, user string) {
 }
 
 func TestRejoinMergesByIdentity(t *testing.T) {
-	beside(t)
+	takesLongOrRaces(t)
 	simtime.Test(t, func(t *testing.T) {
 		p, u, hash := newSplitPair(t, nil), Users(), saltedHash("secret")
 		old, survivor := p.old, p.survivor

@@ -232,12 +232,15 @@ func (p *provider) liftSuspension(args []string) bool {
 		p.failf(suspensionLifts, "before the suspension, %s had\n%s\nand now it has\n%s", c.name, c.earlier, now)
 	}
 	p.retryQueue()
-	p.settleQueues()
-	for _, key := range p.queued(c, "held") {
-		if slices.Contains(c.earlierWaiting, key) && len(c.view.Holds) == 0 {
-			p.failf(suspensionLifts, "the queued message %s is still held", key)
-		}
+	var held []string
+	err := poll(func() bool { // each shard's leader releases the mail after its next scan of the queue
+		held = slices.DeleteFunc(p.queued(c, "held"), func(key string) bool { return !slices.Contains(c.earlierWaiting, key) })
+		return len(held) == 0 || len(c.view.Holds) > 0
+	})
+	if err != nil {
+		p.failf(suspensionLifts, "the queued messages %q are still held", held)
 	}
+	p.settleQueues()
 	p.operate(c)
 	return true
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 // grouped is a run whose users 0, 2 … are of group a, 1 and 3 of group b, and 5 of none.
@@ -142,6 +143,7 @@ func TestOnlySomeUsers(t *testing.T) {
 }
 
 func TestTimelineIsBounded(t *testing.T) {
+	servertest.TakesLong(t)
 	cfg := grouped(Config{Timeline: func(Moment) {}})
 	line := newTimeline(cfg)
 	begin := time.Unix(0, 0)

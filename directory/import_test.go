@@ -14,6 +14,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 func importText(t *testing.T, s *directory.Service, text string) directory.Imported {
@@ -90,7 +91,10 @@ func TestImportOfRawPasswdLines(t *testing.T) {
 }
 
 func TestImportManyHashed(t *testing.T) {
-	const n = importLines
+	n := importLines
+	if servertest.Quick() {
+		n = 5000
+	}
 	s := directorytest.New(t)
 	directorytest.Add(t, s, "first@example.org", "")
 	var file bytes.Buffer
@@ -110,7 +114,7 @@ func TestImportManyHashed(t *testing.T) {
 	if reports < n/500 {
 		t.Errorf("progress was reported %d times", reports)
 	}
-	if d := s.Domains()[0]; d.Accounts != n+1 {
+	if d := s.Domains()[0]; int(d.Accounts) != n+1 {
 		t.Errorf("domain %+v", d)
 	}
 }

@@ -39,8 +39,10 @@ func TestSimulation(t *testing.T) {
 	switch {
 	case *simSeed != 0:
 		first, last = *simSeed, *simSeed
-	case testing.Short(), servertest.Quick() && last == defaultSeeds:
+	case testing.Short():
 		last = min(last, 10)
+	case servertest.Quick() && last == defaultSeeds:
+		last = 3
 	}
 	done := 0
 	var log countingHandler

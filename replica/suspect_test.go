@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/internal/testenv/simnet"
 )
 
@@ -86,7 +87,7 @@ func wantGaps(t *testing.T, all []time.Duration, median, p99 time.Duration) {
 func TestLeaderIsReplaced(t *testing.T) {
 	t.Parallel()
 	kills := uint64(20)
-	if testing.Short() {
+	if servertest.Quick() {
 		kills = 5
 	}
 	const fsync = 20 * time.Millisecond

@@ -80,6 +80,7 @@ func TestSQLiteAging(t *testing.T) {
 
 // With tiny batches, commands and crashes also fall into the middle of a conversion.
 func TestSQLiteAgingInSmallSteps(t *testing.T) {
+	servertest.TakesLong(t)
 	pagesize.Set(t, 2)
 	storagetest.RunReopen(t, agingOpener(t))
 }

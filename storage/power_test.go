@@ -454,6 +454,7 @@ func (lazyFile) Sync() error { return nil }
 
 // TestPowerCuts would find out that a checkpoint does not sync.
 func TestLazyDisk(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	r, _ := startStretch(t, durabletest.NewDisk(), said{}, 16)
 	for _, suffix := range []string{".db", ".db-wal"} {

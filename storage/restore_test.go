@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/snapshot"
 	"github.com/covey-mail/covey/internal/testenv/durabletest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
 	"github.com/covey-mail/covey/storage/storagetest"
@@ -23,7 +24,7 @@ import (
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	n := 5000 // commands, most of which bring three messages
-	if testing.Short() {
+	if servertest.Quick() {
 		n = 1000
 	}
 	r := rand.New(rand.NewPCG(1, 2))

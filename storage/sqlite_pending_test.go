@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -104,4 +105,10 @@ func TestFreshRowsAreBounded(t *testing.T) {
 	for _, err := range s.Check(t.Context()) {
 		t.Error(err)
 	}
+}
+
+// TestMain gives rapid all its checks only in the long tests.
+func TestAccountSetInFull(t *testing.T) {
+	servertest.TakesLong(t)
+	TestAccountSet(t)
 }

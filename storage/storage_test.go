@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/storagetest"
 )
@@ -20,7 +21,7 @@ func TestMain(m *testing.M) {
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "rapid.checks" })
 	if !given {
 		checks := "25"
-		if testing.Short() { // make race; random command sequences add little there and cost a minute
+		if servertest.Quick() { // also in make race, where random command sequences add little and cost a minute
 			checks = "5"
 		}
 		if err := flag.Set("rapid.checks", checks); err != nil {
@@ -33,6 +34,20 @@ func TestMain(m *testing.M) {
 		code = 1
 	}
 	os.Exit(code)
+}
+
+// TestRandomCommandsInFull brings the tests that use rapid into make long-tests, where TestMain gives them all their checks.
+func TestRandomCommandsInFull(t *testing.T) {
+	servertest.TakesLong(t)
+	if testing.Short() {
+		t.Skip("make race has already run these tests")
+	}
+	t.Run("Memory", TestMemory)
+	t.Run("SQLite", TestSQLite)
+	t.Run("SQLiteReopen", TestSQLiteReopen)
+	t.Run("SQLiteRestored", TestSQLiteRestored)
+	t.Run("CheckedCommandsNeedNoCorruptPack", TestCheckedCommandsNeedNoCorruptPack)
+	t.Run("SQLiteAging", TestSQLiteAging)
 }
 
 func TestMemory(t *testing.T) {

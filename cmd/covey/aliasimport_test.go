@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey/cmd/covey/internal/aliasimport"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 // A tableFixture is a node with the domains x.test and y.test, and three accounts in the first.
@@ -141,7 +142,11 @@ func TestAliasImportOfRandomTablesInBothOrders(t *testing.T) {
 	f := newTableFixture(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	names := strings.Fields("ann@x.test bob@x.test cy@x.test ann+a@x.test ann@y.test a@x.test a+b@x.test b@x.test a@y.test @x.test @y.test z@remote.example")
-	for range 60 {
+	tables := 60
+	if servertest.Quick() {
+		tables = 10
+	}
+	for range tables {
 		var lines []string
 		for range 6 {
 			var words []string

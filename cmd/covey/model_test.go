@@ -14,11 +14,12 @@ import (
 
 	"github.com/covey-mail/covey/cmd/covey/internal/model"
 	"github.com/covey-mail/covey/internal/pagesize"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 var (
 	modelSeed     = flag.Uint64("model.seed", 0, "run only this seed in TestModel, or start with it")
-	modelSeeds    = flag.Uint64("model.seeds", 0, "number of seeds of TestModel (default 3, or 1 with -model.seed)")
+	modelSeeds    = flag.Uint64("model.seeds", 0, "number of seeds of TestModel (default 3 in the long tests, otherwise 1)")
 	modelFor      = flag.Duration("model.for", 0, "start no further seeds after this time")
 	modelParallel = flag.Int("model.parallel", 16, "number of sequences that run concurrently; each mostly waits for queues")
 	modelShrink   = flag.Duration("model.shrink", time.Minute, "time to spend on shortening a failing sequence")
@@ -39,6 +40,11 @@ func TestModel(t *testing.T) {
 	if *modelSeed > 0 {
 		files, seeds = nil, cmp.Or(*modelSeeds, 1)
 	}
+	// A quick run has one seed, and every fifth sequence.
+	quick := servertest.Quick() && *modelSeed == 0 && *modelSeeds == 0
+	if quick {
+		seeds = 1
+	}
 	runner, started := modelRunner(t), time.Now()
 
 	// Unlike with t.Parallel, the number of concurrent subtests is not limited by the number of CPUs.
@@ -54,9 +60,14 @@ func TestModel(t *testing.T) {
 	}
 	for seed := first; seed < first+seeds && (*modelFor == 0 || time.Since(started) < *modelFor); seed++ {
 		start(fmt.Sprint("seed", seed), func(t *testing.T) { runner.Seed(t, seed) })
-		start(fmt.Sprint("hosting", seed), func(t *testing.T) { runner.HostingSeed(t, seed) })
+		if !quick {
+			start(fmt.Sprint("hosting", seed), func(t *testing.T) { runner.HostingSeed(t, seed) })
+		}
 	}
-	for _, file := range files {
+	for i, file := range files {
+		if quick && i%5 != 4 {
+			continue
+		}
 		start(strings.TrimSuffix(filepath.Base(file), ".steps"), func(t *testing.T) {
 			text, err := os.ReadFile(file)
 			if err != nil {

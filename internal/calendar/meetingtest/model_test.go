@@ -10,17 +10,18 @@ import (
 	"testing"
 
 	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 var (
 	firstSeed = flag.Uint64("meetings.seed", 1, "the first history")
-	seeds     = flag.Uint64("meetings.seeds", 0, "the number of histories (default 1,000, or 50 with -short or -race)")
+	seeds     = flag.Uint64("meetings.seeds", 0, "the number of histories (default 100; 1,000 in the long tests; 50 with -short or -race)")
 	steps     = flag.Int("meetings.steps", usualSteps, "the length of a history, without its extra steps")
 	shown     = flag.Int("meetings.show", 3, "the number of failures to shrink and print")
 	trace     = flag.Bool("meetings.trace", false, "print the messages and calendars of those failures")
 )
 
-func histories() uint64 {
+func histories(quick bool) uint64 {
 	info, ok := debug.ReadBuildInfo()
 	race := ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 	switch {
@@ -28,20 +29,22 @@ func histories() uint64 {
 		return *seeds
 	case race || testing.Short():
 		return 50
+	case quick:
+		return 100
 	}
 	return 1000
 }
 
 func TestEveryoneHasTheSameMeeting(t *testing.T) {
-	playHistories(t, meetings(), func(h History, w *world) error { return h.Run(w) })
+	playHistories(t, meetings(), histories(servertest.Quick()), func(h History, w *world) error { return h.Run(w) })
 }
 
-func playHistories(t *testing.T, g generator, run func(History, *world) error) {
+func playHistories(t *testing.T, g generator, count uint64, run func(History, *world) error) {
 	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the heap is tiny, so collections would be constant
 	w := newWorld(t)
 	fails := func(h History) bool { return run(h, w.reset()) != nil }
 	var failed []uint64
-	for i := range histories() {
+	for i := range count {
 		seed := *firstSeed + i
 		h := g.generate(seed, *steps)
 		if !fails(h) {
@@ -56,7 +59,7 @@ func playHistories(t *testing.T, g generator, run func(History, *world) error) {
 		}
 	}
 	if len(failed) > 0 {
-		t.Errorf("%d of %d histories disagree, first %v", len(failed), histories(), failed[:min(len(failed), 100)])
+		t.Errorf("%d of %d histories disagree, first %v", len(failed), count, failed[:min(len(failed), 100)])
 	}
 }
 

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 func TestEveryBookingHasTheRoomToItself(t *testing.T) {
-	playHistories(t, bookings(), func(h History, w *world) error {
+	playHistories(t, bookings(), histories(servertest.Quick()), func(h History, w *world) error {
 		if err := h.Run(w); err != nil {
 			return err
 		}

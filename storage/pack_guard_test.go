@@ -3,6 +3,7 @@ package storage_test
 import (
 	"testing"
 
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
 	"github.com/covey-mail/covey/storage/storagetest"
@@ -47,6 +48,7 @@ func (s guarded) applyChecked(c seglog.Command, cmd storage.Command) []any {
 }
 
 func TestCheckedCommandsNeedNoCorruptPack(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	rejected := 0
 	t.Cleanup(func() {

@@ -74,6 +74,7 @@ func agingOpener(t *testing.T) storagetest.Opener {
 }
 
 func TestSQLiteAging(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	storagetest.Run(t, agingOpener(t))
 }

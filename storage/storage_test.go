@@ -46,8 +46,6 @@ func TestRandomCommandsInFull(t *testing.T) {
 	t.Run("SQLite", TestSQLite)
 	t.Run("SQLiteReopen", TestSQLiteReopen)
 	t.Run("SQLiteRestored", TestSQLiteRestored)
-	t.Run("CheckedCommandsNeedNoCorruptPack", TestCheckedCommandsNeedNoCorruptPack)
-	t.Run("SQLiteAging", TestSQLiteAging)
 }
 
 func TestMemory(t *testing.T) {

@@ -290,20 +290,15 @@ func TestIndexCacheIsBounded(t *testing.T) {
 	}
 }
 
-// BenchmarkSortedList lists a folder of 102,400 messages, with and without a cached index.
+// BenchmarkSortedList lists a folder of 100,000 messages, with and without a cached index.
 func BenchmarkSortedList(b *testing.B) {
 	v := listingVisit(b, mailboxtest.OnDisk(b, 1))
-	for i := range 400 {
+	for i := range 100_000 {
 		m := listedMail{from: fmt.Sprintf("Grower %x <g@farm.example>", i*40503%997), subject: fmt.Sprint("Note ", i), lines: i % 40, file: i%10 == 0}
 		if i%20 != 0 {
 			m.flags = covey.Seen
 		}
 		appendListed(b, v.mail, "INBOX", m)
-	}
-	for range 8 {
-		if _, err := inboxOf(b, v).view.Copy(b.Context(), uidset.From(1), "INBOX"); err != nil {
-			b.Fatal(err)
-		}
 	}
 	if err := v.user().UpdatePreferences(b.Context(), func(p *account.Preferences) { p.Conversations = false }); err != nil {
 		b.Fatal(err)

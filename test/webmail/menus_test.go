@@ -160,4 +160,6 @@ func TestSettingsAndContactsOnPhone(t *testing.T) {
 	until(t, ctx, `location.search==="?find=stone"&&`+text("Bob Stone"))
 	do(t, ctx, chromedp.EmulateViewport(1366, 768))
 	shot(t, ctx, "menu-contacts")
+	clickOn(t, ctx, `document.querySelector(".jump")`)
+	rules(t, ctx, "new contact")
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/rawheader"
 	"github.com/covey-mail/covey/internal/webui"
 	"github.com/covey-mail/covey/webmail/display"
 )
@@ -49,6 +50,9 @@ func (v readHandler) serveFrame() error {
 		return err
 	}
 	defer o.view.Close()
+	if err := o.loadListFields(); err != nil {
+		return err
+	}
 	options := display.Options{Remote: v.r.FormValue("images") != "", Measure: true, Letters: inMailbox(v.r, mailtoPath)}
 	want := v.displayChoice()
 	options.Entire = v.entireTextLink(o, want)
@@ -65,6 +69,17 @@ func (v readHandler) serveFrame() error {
 	if err != nil || finish() != nil {
 		panic(http.ErrAbortHandler) // part of the response may have been sent
 	}
+	return nil
+}
+
+// loadListFields sets the fields by which display.Frame recognizes a newsletter. A stored summary lacks them.
+func (o *openMessage) loadListFields() error {
+	header, err := o.header()
+	if err != nil {
+		return err
+	}
+	o.sum.Heading.ListUnsubscribe = rawheader.Get(header, "List-Unsubscribe")
+	o.sum.Heading.ListPost = rawheader.Get(header, "List-Post")
 	return nil
 }
 

@@ -161,7 +161,7 @@ func (f *forwarding) alias(a admin.Alias) { MustRun(f.t, f.Nodes()[0], ops.Alias
 func (f *forwarding) awaitTrace(alias, event, member string) {
 	f.t.Helper()
 	f.WaitFor("the trace names "+member, func() bool {
-		return slices.ContainsFunc(MustRun(f.t, f.Nodes()[0], ops.Trace, admin.TraceRequest{Name: alias}).Entries, func(e admin.Traced) bool {
+		return slices.ContainsFunc(runOnce(f.t, f.Nodes()[0], ops.Trace, admin.TraceRequest{Name: alias}).Entries, func(e admin.Traced) bool {
 			return e.Event == event && slices.ContainsFunc(e.To, func(r admin.TracedRecipient) bool { return r.Address == member })
 		})
 	})

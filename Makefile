@@ -102,7 +102,8 @@ bench-rows-short:
 	go run ./test/figures cluster -short
 
 # The tests that go test ./... skips or shortens; see internal/testenv/servertest/long.go.
-LONG_CALL = servertest[.](TakesLong|Quick)[(]
+# A test helper that makes one of those calls must be listed here.
+LONG_CALL = (servertest[.](TakesLong|Quick)|sharedByBob|withNewsletter)[(]
 LONG_FILES = $(shell grep -rlE --include='*_test.go' '$(LONG_CALL)' .)
 long-tests:
 	names=$$(awk -F '[ (]' '/^func / { name = $$2 } /$(LONG_CALL)/ { print name }' $(LONG_FILES) | sort -u | paste -sd '|'); \
@@ -154,7 +155,7 @@ SEEDS ?= 2000
 model:
 	$(RECORD) go test -count=1 -timeout 0 ./cmd/covey -run '^TestModel$$' -model.seeds $(SEEDS) -model.for 2h $(MODEL)
 
-# Random histories of a meeting, after which all calendars must agree. make test runs the first 1,000, and
+# Random histories of a meeting, after which all calendars must agree. make long-tests runs the first 1,000, and
 # this target new ones each time. MEETINGS='-meetings.steps 40' makes them longer.
 MEETINGS_SEED := $(shell date +%s)000000
 MEETINGS_SEEDS ?= 50000

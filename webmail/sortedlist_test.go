@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
-	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/directorytest"
 	"github.com/covey-mail/covey/httpd"
@@ -299,9 +298,6 @@ func BenchmarkSortedList(b *testing.B) {
 			m.flags = covey.Seen
 		}
 		appendListed(b, v.mail, "INBOX", m)
-	}
-	if err := v.user().UpdatePreferences(b.Context(), func(p *account.Preferences) { p.Conversations = false }); err != nil {
-		b.Fatal(err)
 	}
 	folder := inboxOf(b, v)
 	for _, o := range []listOptions{{Filter: onlyUnread}, {Filter: onlyAttachments}, {Order: oldestFirst}, {Order: bySender}, {Order: largestFirst}} {

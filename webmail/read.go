@@ -51,7 +51,7 @@ func (v readHandler) showMessage() error {
 	if errors.Is(err, covey.NotFound) && v.r.FormValue("in") == "" { // typically the Back button after archiving
 		if here := v.r.FormValue("folder"); v.folderExists(here) {
 			v.flash(notice{Text: v.lang.T("That message is no longer in {folder}.", labelOf(v.lang, here))})
-			v.redirect(href("/", "folder", here))
+			v.redirect(listOptionsOf(v.request).listURL(here))
 			return nil
 		}
 	}
@@ -190,6 +190,9 @@ func (s *folderView) linkNeighbors(m *storage.Message, t *conversation.Thread, p
 			v.s.log.Debug("cannot find adjacent search results", "err", err)
 		}
 		return v.r.Context().Err()
+	}
+	if !listOptionsOf(v).IsDefault() {
+		return linkSorted(s, m, page)
 	}
 	page.Back = href("/", "folder", page.Folder)
 	top, err := v.uidParam("top")

@@ -26,7 +26,7 @@ func MeansRemoved(addr covey.Address, current directory.Account, retained []dire
 
 // checkSpelling keeps a repeated command from permanently deleting the account with the other spelling.
 // It accepts any spelling of an address that may have been normalized when it was added, unless an account
-// with that address has been removed while this one existed. ownRemovals is 1 if a itself is removed.
+// with that address may have been removed while this one existed. ownRemovals is 1 if a itself is removed.
 func (s *Service) checkSpelling(name string, a directory.Account, ownRemovals int) error {
 	if strings.HasPrefix(name, "id:") {
 		return nil
@@ -45,9 +45,9 @@ func (s *Service) checkSpelling(name string, a directory.Account, ownRemovals in
 	return covey.Errorf(covey.Invalid, "no account has exactly the Unicode spelling %+q; to permanently delete %+q, specify it as id:%d", name, a.Address.String(), a.ID)
 }
 
-// otherWasRemoved reports whether another account with a's address, which is in NFC, was removed after a
-// was created. It reads the audit log, because a purged account leaves no other record. The log has no
-// account IDs, so it also counts a removal of a that was undone.
+// otherWasRemoved reports whether another account with a's address, which is in NFC, may have been removed
+// after a was created. It reads the audit log, because a purged account leaves no other record. The log has no
+// account IDs, so it also counts a removal of a that was undone, and any removal by ID.
 func (s *Service) otherWasRemoved(a directory.Account, ownRemovals int) (bool, error) {
 	const pageSize = 500
 	removals := 0
@@ -59,7 +59,7 @@ func (s *Service) otherWasRemoved(a directory.Account, ownRemovals int) (bool, e
 		for _, e := range page {
 			before = e.ID
 			isRemoval := e.Operation == admin.UserRemove || e.Operation == admin.UserPurge
-			if !isRemoval || !e.Time.After(a.Created) || !s.succeededOn(e, a.Address) {
+			if !isRemoval || !e.Time.After(a.Created) || !s.mayHaveRemoved(e, a.Address) {
 				continue
 			}
 			removals++
@@ -70,10 +70,19 @@ func (s *Service) otherWasRemoved(a directory.Account, ownRemovals int) (bool, e
 	}
 }
 
-// succeededOn reports whether an operation has succeeded on any spelling of an address in NFC.
-func (s *Service) succeededOn(e directory.AuditEntry, composed covey.Address) bool {
+// mayHaveRemoved reports whether a removal may have taken effect on any spelling of an address in NFC. A script
+// repeats a command precisely when its outcome is not known.
+func (s *Service) mayHaveRemoved(e directory.AuditEntry, composed covey.Address) bool {
+	for _, rejection := range []error{covey.Invalid, covey.NotFound, covey.Denied, covey.Unavailable} {
+		if e.Outcome == directory.AuditOutcome(rejection) {
+			return false
+		}
+	}
+	if strings.HasPrefix(e.Target, "id:") {
+		return true
+	}
 	target, err := covey.ParseAddress(e.Target)
-	if err != nil || e.Outcome != directory.AuditOK {
+	if err != nil {
 		return false
 	}
 	target = target.Key()

@@ -77,6 +77,8 @@ func TestPurgeOfANormalizedAddress(t *testing.T) {
 		"other addresses":           {log: []entry{{purge, "jose@example.org", ok, time.Hour}, {purge, "jose\u0301@example.net", ok, time.Hour}}},
 		"other operation":           {log: []entry{{admin.UserSet, decomposed, ok, time.Hour}}},
 		"twin was purged":           {log: []entry{{purge, "JOSE\u0301@Example.org", ok, time.Hour}}, rejected: true},
+		"twin was purged by ID":     {log: []entry{{purge, "id:4", ok, time.Hour}}, rejected: true},
+		"outcome is unknown":        {log: []entry{{purge, decomposed, "failed: interrupted", time.Hour}}, rejected: true},
 		"twin has expired":          {log: []entry{{remove, decomposed, ok, time.Hour}}, rejected: true},
 		"removed, twin was purged":  {removed: true, log: []entry{{purge, decomposed, ok, time.Hour}}, rejected: true},
 		"removed, twin has expired": {removed: true, log: []entry{{remove, decomposed, ok, time.Hour}, {remove, composed, ok, time.Hour}}, rejected: true},

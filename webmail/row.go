@@ -14,7 +14,8 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A row is a message or conversation in a list. It is built from summaries only.
+// A row is a message or conversation in a list. It is built from summaries, and from the previewCache
+// where those are not enough.
 type row struct {
 	Box      uint64 // folder ID; set only in search results
 	UID      covey.UID

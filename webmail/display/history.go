@@ -34,6 +34,9 @@ var (
 	// labeledLine matches a header field in any language, such as "Lähettäjä: Ann".
 	labeledLine = regexp.MustCompile(`^\*?\pL[\pL\pM .\x{3000}]{0,19}` + labelEnd)
 
+	timeOfDay   = regexp.MustCompile(`\d[:.：h]\d\d\b`)
+	subjectLine = regexp.MustCompile(`(?i)^\*?(subject|betreff|objet|sujet|asunto|assunto|oggetto|onderwerp|ämne|emne|aihe|temat|předmět|tárgy|konu|тема|θέμα|主题|主旨|件名|제목)` + labelEnd)
+
 	// footerRule matches the line above a signature or a mailing list's footer.
 	footerRule = regexp.MustCompile(`^(--$|--\s|[-_=*~]{8}|-{3,}$|-{2,}[~=])`)
 
@@ -126,12 +129,31 @@ func (h *historyFinder) startsHeader(i int) bool {
 		return false
 	}
 	if isHeader(block) {
-		return true
+		return isDatedHeader(block)
 	}
 	hasSubject := func(l textLine) bool { return isField(l) && strings.HasSuffix(l.text, " "+h.subject) }
 	isFrom := func(l textLine) bool { return fromLine.MatchString(l.text) }
 	return n > 3 && h.subject != "" && slices.ContainsFunc(block[2:], hasSubject) && !slices.ContainsFunc(block[1:], isFrom) &&
 		strings.Contains(block[0].text, "@") && strings.ContainsAny(block[1].text, "0123456789") && !strings.Contains(block[1].text, "@")
+}
+
+// isDatedHeader reports whether fields have a date and a subject, or a time of day and an address. A journey
+// or a booking also has lines such as "From: London", "To: Paris" and "Date: 3 May".
+func isDatedHeader(block []textLine) bool {
+	var hasDate, hasTime, hasSubject, hasAddress bool
+	for i, l := range block {
+		switch {
+		case !isField(l):
+		case subjectLine.MatchString(l.text):
+			hasSubject = true
+		case strings.Contains(l.text, "@"):
+			hasAddress = true
+		case i > 0:
+			hasDate = hasDate || strings.ContainsAny(l.text, "0123456789")
+			hasTime = hasTime || timeOfDay.MatchString(l.text)
+		}
+	}
+	return hasDate && hasSubject || hasTime && hasAddress
 }
 
 // countFields returns the number of header fields from line i on. A field may wrap.

@@ -20,6 +20,9 @@ const (
 	previewStyle = 256 << 10 // if the first previewHTML bytes have no text
 )
 
+// maxPreviewParts is the number of text parts in which a preview is looked for.
+const maxPreviewParts = 4
+
 // replySubject matches a prefix such as "Re:" or "AW:", which may follow a mailing list's tag.
 var replySubject = regexp.MustCompile(`^\s*(\[[^]]*\]\s*)?\pL{1,6}(\[\d+\])?` + labelEnd)
 
@@ -39,10 +42,8 @@ func MayQuote(s *message.Summary) bool {
 // includes a newsletter's hidden opening line. It leaves out ruled lines, URLs, menus and notices such as
 // "View in browser", unless there is nothing else. It fails only if reading src fails.
 func Preview(s *Shown, src message.Source) (string, error) {
-	for _, l := range s.Body {
-		if isImageType(l.Part.Media) {
-			continue
-		}
+	texts := slices.DeleteFunc(slices.Clone(s.Body), func(l Leaf) bool { return isImageType(l.Part.Media) })
+	for _, l := range texts[:min(len(texts), maxPreviewParts)] {
 		start, err := readOpening(l, src)
 		if err != nil {
 			return "", err

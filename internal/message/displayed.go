@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/transform"
 
@@ -37,10 +38,47 @@ func displayedCharsetReader(p *Part, body io.Reader) io.Reader {
 		name = "utf-16be"
 	case bytes.Contains(start, []byte("\x1b$")) && charset.NewDecoder(p.Param("charset")) == nil:
 		name = "iso-2022-jp"
+	case p.Media == "text/html" && len(start) == charsetSample && asciiLength(start) == len(start):
+		return &lateDecoder{part: p, start: bytes.Clone(start), src: r}
 	default:
 		return charsetReader(p, r)
 	}
 	return transform.NewReader(r, charset.NewDecoder(name))
+}
+
+// A lateDecoder decodes HTML that starts with much ASCII, such as a style sheet. It chooses the charset
+// when it reaches the first byte that depends on it.
+type lateDecoder struct {
+	part    *Part
+	start   []byte // of the document, which may declare its charset
+	src     *bufio.Reader
+	decoded io.Reader // nil until the charset is chosen
+}
+
+func (d *lateDecoder) Read(p []byte) (int, error) {
+	if d.decoded != nil {
+		return d.decoded.Read(p)
+	}
+	sample, _ := d.src.Peek(charsetSample) // a read error recurs on the next read
+	if n := asciiLength(sample); n > 0 {
+		return d.src.Read(p[:min(len(p), n)])
+	}
+	d.decoded = d.src
+	name := charsetOf(d.part, append(d.start, sample...))
+	if decoder := charset.NewDecoder(name); decoder != nil {
+		d.decoded = transform.NewReader(d.src, decoder)
+	}
+	return d.decoded.Read(p)
+}
+
+// asciiLength returns the length of the start of b that is the same text in any charset of the web.
+func asciiLength(b []byte) int {
+	for i, c := range b {
+		if c >= utf8.RuneSelf || c == 0 || c == '\x1b' {
+			return i
+		}
+	}
+	return len(b)
 }
 
 // isUndisplayed reports whether an element's content is text that is never displayed.
@@ -50,6 +88,15 @@ func isUndisplayed(name string) bool {
 		return true
 	}
 	return false
+}
+
+// separate adds a space for a tag that ends a word. So does a link directly after another, because buttons
+// and menus are laid out by style sheets.
+func (h *htmlReader) separate(name string) {
+	if separatesWords(name) || name == "a" && h.afterLink {
+		h.buf = append(h.buf, ' ')
+	}
+	h.afterLink = h.afterLink || name == "/a"
 }
 
 // separatesWords reports whether a tag ends a word. Unlike inline, it assumes that an unknown tag does

@@ -17,8 +17,8 @@ import (
 // MaxNeedle is the maximum length of a search string, in bytes.
 const MaxNeedle = 1 << 10
 
-// FoldVersion must change whenever the result of Fold or StripAccents or the output of Texts changes.
-// It includes the versions of the Unicode tables, on which they depend.
+// FoldVersion must change whenever the result of Fold or StripAccents or the output of Texts or
+// visible.Texts changes. It includes the versions of the Unicode tables, on which they depend.
 const FoldVersion = "4 " + unicode.Version + " " + norm.Version
 
 // A Needle is a search string that matches regardless of case, white space and Unicode

@@ -12,19 +12,20 @@ import (
 // replacing block-level ones with a space. It treats malformed markup roughly as a browser would.
 // It buffers no more than one tag name or character reference.
 type htmlReader struct {
-	src   io.Reader
-	in    [4096]byte
-	out   []byte // not yet read
-	buf   []byte // backing array of out
-	err   error
-	state htmlState
-	word  []byte // a tag name or a character reference
-	until string // in hidden content: the string that ends it
-	found int    // how many bytes of that string have been matched so far
-	quote byte   // in a tag: the quote that ends the current attribute value
-	value bool   // in a tag: the previous character was =
-	lines bool   // replace block-level tags with a line feed instead of a space
-	shown bool   // leave out what webmail does not display, such as the title
+	src       io.Reader
+	in        [4096]byte
+	out       []byte // not yet read
+	buf       []byte // backing array of out
+	err       error
+	state     htmlState
+	word      []byte // a tag name or a character reference
+	until     string // in hidden content: the string that ends it
+	found     int    // how many bytes of that string have been matched so far
+	quote     byte   // in a tag: the quote that ends the current attribute value
+	value     bool   // in a tag: the previous character was =
+	lines     bool   // replace block-level tags with a line feed instead of a space
+	afterLink bool   // with shown: the last thing read was the end of a link
+	shown     bool   // leave out what webmail does not display, such as the title
 }
 
 // ReadableText returns the text of a text part as UTF-8, with any HTML markup removed. The caller
@@ -94,6 +95,7 @@ func (h *htmlReader) step(b []byte) []byte {
 			n = len(b)
 		}
 		h.buf = append(h.buf, b[:n]...)
+		h.afterLink = h.afterLink && n == 0
 		if b = b[n:]; len(b) == 0 {
 			return nil
 		}
@@ -197,8 +199,8 @@ func (h *htmlReader) tag(b []byte) []byte {
 			if name := string(h.word); name == "style" || name == "script" || h.shown && isUndisplayed(name) {
 				h.begin(htmlHidden)
 				h.until = "</" + name
-			} else if h.shown && !separatesWords(name) {
-				return b[i+1:]
+			} else if h.shown {
+				h.separate(name)
 			} else if h.lines && !inline(name) {
 				h.buf = append(h.buf, '\n')
 			} else if !inline(name) {

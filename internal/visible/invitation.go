@@ -20,29 +20,30 @@ func (w *walker) invitation(l Leaf) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	text, people := eventTexts(string(file), l.Part.Param("charset"))
+	if w.label(people) {
+		return true, nil
+	}
+	return w.text(strings.NewReader(text))
+}
+
+// eventTexts returns the texts of a calendar's events, and the names and addresses of their participants.
+func eventTexts(file, charset string) (text, people string) {
+	var texts, names strings.Builder
 	var nesting ical.Nesting
-	for p := range ical.Properties(string(file), l.Part.Param("charset")) {
+	for p := range ical.Properties(file, charset) {
 		switch {
 		case p.Name == "BEGIN":
 			nesting.Begin(strings.ToUpper(p.Value))
 		case p.Name == "END":
 			nesting.End(strings.ToUpper(p.Value))
-		case nesting.Current() == "VEVENT":
-			if found, err := w.eventProperty(p); found || err != nil {
-				return found, err
-			}
+		case nesting.Current() != "VEVENT":
+		case p.Name == "SUMMARY", p.Name == "LOCATION", p.Name == "DESCRIPTION", p.Name == "COMMENT":
+			texts.WriteString(ical.Text(p.Value) + "\n")
+		case p.Name == "ORGANIZER", p.Name == "ATTENDEE":
+			_, address, _ := strings.Cut(p.Value, ":") // after "mailto"
+			names.WriteString(p.CommonName() + " <" + address + ">\n")
 		}
 	}
-	return false, nil
-}
-
-func (w *walker) eventProperty(p ical.Property) (bool, error) {
-	switch p.Name {
-	case "SUMMARY", "LOCATION", "DESCRIPTION", "COMMENT":
-		return w.text(strings.NewReader(ical.Text(p.Value)))
-	case "ORGANIZER", "ATTENDEE":
-		_, address, _ := strings.Cut(p.Value, ":") // after "mailto"
-		return w.label(p.CommonName() + " <" + address + ">"), nil
-	}
-	return false, nil
+	return texts.String(), names.String()
 }

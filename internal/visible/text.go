@@ -1,6 +1,8 @@
 package visible
 
 import (
+	"cmp"
+	"errors"
 	"io"
 	"slices"
 	"strings"
@@ -62,7 +64,11 @@ func walk(sum *message.Summary, src message.Source, f finder) (bool, error) {
 		return false, err
 	}
 	w := walker{finder: f, src: src, left: message.MaxSearch}
-	return w.message(&sum.Header, sum.Root)
+	found, err := w.message(&sum.Header, sum.Root)
+	if errors.Is(err, unwrap.ErrOutOfOrder) { // like MaxSearch, it must not let one message fail a whole search
+		return false, nil
+	}
+	return found, err
 }
 
 // open unpacks a message as its page does. It leaves sum unchanged, because the other terms of a search use it.
@@ -92,26 +98,32 @@ func (w *walker) message(header *message.Envelope, root *message.Part) (bool, er
 	if w.envelope(header) || slices.ContainsFunc(parts.names(), w.label) {
 		return true, nil
 	}
-	for _, l := range parts.Body {
-		if found, err := w.body(l); found || err != nil {
-			return found, err
-		}
-	}
-	for _, l := range parts.Invitations {
-		if found, err := w.invitation(l); found || err != nil {
-			return found, err
-		}
-	}
-	for _, l := range parts.Files {
-		attached := l.Part.Message
-		if attached == nil {
-			continue
-		}
-		if found, err := w.message(&attached.Header, attached.Root); found || err != nil {
+	attached := slices.DeleteFunc(parts.Files, func(l Leaf) bool { return l.Part.Message == nil })
+	leaves := slices.Concat(parts.Body, parts.Invitations, attached)
+	// Going back in a container means decoding it again from its start.
+	slices.SortFunc(leaves, func(a, b Leaf) int { return cmp.Compare(a.Part.HeaderOffset, b.Part.HeaderOffset) })
+	for _, l := range leaves {
+		if found, err := w.leaf(l); found || err != nil {
 			return found, err
 		}
 	}
 	return false, nil
+}
+
+func (w *walker) leaf(l Leaf) (bool, error) {
+	switch p := l.Part; {
+	case p.Message != nil:
+		return w.message(&p.Message.Header, p.Message.Root)
+	case IsImage(p.Media):
+		return false, nil
+	case IsCalendar(p):
+		return w.invitation(l)
+	}
+	r, err := w.read(l)
+	if err != nil {
+		return false, err
+	}
+	return w.text(l.Part.DisplayedText(r))
 }
 
 func (w *walker) envelope(h *message.Envelope) bool {
@@ -127,17 +139,6 @@ func (w *walker) envelope(h *message.Envelope) bool {
 		}
 	}
 	return false
-}
-
-func (w *walker) body(l Leaf) (bool, error) {
-	if IsImage(l.Part.Media) {
-		return false, nil
-	}
-	r, err := w.read(l)
-	if err != nil {
-		return false, err
-	}
-	return w.text(l.Part.DisplayedText(r))
 }
 
 // read opens as much of a part as the limit allows.

@@ -1,6 +1,7 @@
 package visible_test
 
 import (
+	"encoding/base64"
 	"errors"
 	"io"
 	"strings"
@@ -45,6 +46,8 @@ const (
 		"BEGIN:VALARM\nDESCRIPTION:Reminder\nEND:VALARM\nEND:VEVENT\nEND:VCALENDAR"
 )
 
+var longStyle = "<style>" + strings.Repeat("p{color:red}\n", 1000) + "</style>"
+
 var texts = map[string]struct {
 	message               string
 	labels, text, unshown []string
@@ -68,8 +71,15 @@ var texts = map[string]struct {
 		text:    []string{"one two", "schluss"},
 		unshown: []string{"template", "enable", "comment", "tracker", "onetwo"},
 	},
-	"unlabeled Japanese": {message: "Subject: a\n\n\x1b$BJs9p\x1b(B\n", text: []string{"報告"}},
-	"UTF-16":             {message: "Content-Transfer-Encoding: base64\n\n//5oAGUAbABsAG8A\n", text: []string{"hello"}},
+	"buttons": {
+		message: "Content-Type: text/html\n\n<a style=display:block><b>Shop</b></a><a style=display:block>Zebra</a> un<a>done</a>",
+		text:    []string{"shop zebra", "undone"},
+	},
+	"charset after a style sheet":    {message: "Content-Type: text/html\n\n<meta charset=windows-1251>" + longStyle + "\xcf\xf0\xe8\xe2\xe5\xf2", text: []string{"привет"}},
+	"mislabeled after a style sheet": {message: "Content-Type: text/html; charset=iso-8859-1\n\n" + longStyle + "Herr Müller", text: []string{"herr muller"}},
+	"Japanese after a style sheet":   {message: "Content-Type: text/html; charset=iso-2022-jp\n\n" + longStyle + "\x1b$BJs9p\x1b(B", text: []string{"報告"}},
+	"unlabeled Japanese":             {message: "Subject: a\n\n\x1b$BJs9p\x1b(B\n", text: []string{"報告"}},
+	"UTF-16":                         {message: "Content-Transfer-Encoding: base64\n\n//5oAGUAbABsAG8A\n", text: []string{"hello"}},
 	"attached message": {
 		message: multipart("mixed", plainPart, "Content-Type: message/rfc822\n\n"+samplemail.Message{Subject: "Ferry", Text: "Tickets"}.String()),
 		labels:  []string{"ferry", "quill"},
@@ -180,6 +190,19 @@ func TestTruncatedSummary(t *testing.T) {
 	original, _ := parse(t, text)
 	if d := cmp.Diff(original.Root, sum.Root); d != "" {
 		t.Errorf("the summary has changed:\n%s", d)
+	}
+}
+
+// Reading the parts of an encoded message in another order than they are stored would exceed the limit of package unwrap.
+func TestContainerIsReadInOrder(t *testing.T) {
+	parts := []string{"Content-Type: application/pdf\n\n" + strings.Repeat("xxxxxxxxxxxxxxx\n", 100_000)}
+	for range 800 {
+		parts = append(parts, "Content-Type: message/rfc822\n\n"+multipart("parallel", eventPart, plainPart))
+	}
+	inner := multipart("mixed", append(parts, "Content-Type: message/rfc822\n\n\nfinale")...)
+	sum, src := parse(t, "Content-Type: message/rfc822\nContent-Transfer-Encoding: base64\n\n"+base64.StdEncoding.EncodeToString([]byte(inner)))
+	if found, err := visible.Match(sum, src, needle(t, "finale")); !found || err != nil {
+		t.Errorf("found %t, error %v", found, err)
 	}
 }
 

@@ -16,6 +16,9 @@ const (
 	maxSkipped = 1 << 30
 )
 
+// ErrOutOfOrder is returned by a Source from All after too many reads that go backward in a container.
+var ErrOutOfOrder = covey.Errorf(covey.Limit, "unwrap: too many reads out of order")
+
 // A space is an io.ReaderAt over a virtual address space. The stored message comes first, followed
 // by a fixed range of offsets (a window) for the decoded content of each container.
 type space struct {
@@ -63,7 +66,7 @@ func (s *space) ReadAt(b []byte, off int64) (int, error) {
 		w.r, w.at = w.open(), 0
 	}
 	if s.skipped += off - w.at; s.skipped > maxSkipped {
-		return 0, covey.Errorf(covey.Limit, "unwrap: too many reads out of order")
+		return 0, ErrOutOfOrder
 	}
 	skipped, err := io.CopyN(io.Discard, w.r, off-w.at)
 	if w.at += skipped; err != nil {

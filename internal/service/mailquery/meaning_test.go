@@ -199,13 +199,13 @@ func TestRemovalNeverSelectsMore(t *testing.T) {
 
 func TestHints(t *testing.T) {
 	for text, want := range map[string]Query{
-		`rechnung`:                                {InsideWords: `*rechnung`},
-		`ä subject:(b OR "c d") -e is:read *f`:    {InsideWords: `*ä subject:(*b OR *"c d") -e is:read *f`},
-		`報告 from:me ann@example.org @example.org`: {},
-		`Subjekt:lunch since:2027-01-01 since:x`:  {UnknownOperators: []string{"subjekt", "since"}},
-		`https://example.org 12:30 "re:x"`:        {InsideWords: `https://example.org 12:30 *"re:x"`},
-		strings.Repeat("a", MaxLength):            {},
-		`newer_than:2M older_than:1mo`:            {MonthTerms: []MonthTerm{{"newer_than:2M", noon.AddDate(0, -2, 0)}}},
+		`rechnung`:                                    {InsideWords: `*rechnung`},
+		`ä subject:(b OR "c d") -e is:read *f`:        {InsideWords: `*ä subject:(*b OR *"c d") -e is:read *f`},
+		`報告 $50 from:me ann@example.org @example.org`: {},
+		`Subjekt:lunch since:2027-01-01 since:x`:      {UnknownOperators: []string{"subjekt", "since"}},
+		`https://example.org 12:30 "re:x"`:            {InsideWords: `https://example.org 12:30 *"re:x"`},
+		strings.Repeat("a", MaxLength):                {},
+		`newer_than:2M older_than:1mo`:                {MonthTerms: []MonthTerm{{"newer_than:2M", noon.AddDate(0, -2, 0)}}},
 	} {
 		got, err := parseLeniently(text)
 		if err != nil {

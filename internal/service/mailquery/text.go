@@ -57,7 +57,7 @@ func (p *parser) textTerm(t term) (*search.Query, error) {
 	text := anywhere.Within(t.bounds())
 	p.highlight(t.name, text)
 	// A part of an address is another address: "joann@example.org" must not stand in for Ann's.
-	if isOperator && !p.isNegated() && text.Bounds() != 0 && !strings.Contains(t.value, "@") {
+	if isOperator && !p.isNegated() && text.Bounds()&message.WordStart != 0 && !strings.Contains(t.value, "@") {
 		p.wordOffsets = append(p.wordOffsets, t.offset)
 	}
 	return p.spare(textQuery(t.name, text), substringQuery(t.name, anywhere)), nil

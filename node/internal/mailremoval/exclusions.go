@@ -44,7 +44,7 @@ func (s *Service) checkExclusions(ctx context.Context, sc *scope, query string, 
 	if at.Incomplete {
 		return "", covey.Errorf(covey.Unavailable, "some accounts are unavailable, and none of the others has a folder %s to exclude; check the name, or repeat the command", names)
 	}
-	return "", covey.Errorf(covey.Invalid, "none of the selected accounts has a folder %s, so -in: would exclude nothing; check the name, or leave the term out", names)
+	return "", covey.Errorf(covey.Invalid, "none of the selected accounts has a folder %s, which -in: is meant to spare; check the name", names)
 }
 
 // findFolders reports which of the excluded folders an account lacks.

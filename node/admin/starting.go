@@ -2,8 +2,10 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"syscall"
 	"time"
 
 	"github.com/covey-mail/covey/internal/ctxtime"
@@ -25,11 +27,13 @@ func (c *Client) send(r *http.Request) (*http.Response, error) {
 	for {
 		resp, err := c.http.Do(r)
 		waited := time.Since(began)
-		if err != nil || !isStarting(resp) || waited >= c.StartTimeout {
+		if waited >= c.StartTimeout {
 			return resp, err
 		}
-		step := decode(resp, nil)
-		resp.Body.Close()
+		step := c.startingStep(resp, err)
+		if step == nil {
+			return resp, err
+		}
 		if waited >= startNoticeDelay {
 			notice.Add(ctx, fmt.Sprintf("waiting up to %v, because %v", c.StartTimeout, step))
 		}
@@ -41,6 +45,19 @@ func (c *Client) send(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
+}
+
+// startingStep returns what a starting node is doing, and consumes its response. It returns nil for any other
+// outcome of a request. After a crash, the old socket exists before the new process listens.
+func (c *Client) startingStep(resp *http.Response, err error) error {
+	if errors.Is(err, syscall.ECONNREFUSED) && c.Runs != nil && c.Runs() {
+		return errors.New("the node is starting")
+	}
+	if err != nil || !isStarting(resp) {
+		return nil
+	}
+	defer resp.Body.Close()
+	return decode(resp, nil)
 }
 
 // isStarting reports whether a response is from a node that does not accept operations yet. A node that is

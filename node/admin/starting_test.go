@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -119,4 +120,30 @@ func TestWaitEndsWithTheContext(t *testing.T) {
 			t.Errorf("got %v, want the context's error", err)
 		}
 	})
+}
+
+// A staleSocket refuses connections until a given time, as after a crash.
+type staleSocket struct{ slowNode }
+
+func (s staleSocket) RoundTrip(r *http.Request) (*http.Response, error) {
+	if time.Now().Before(s.ready) {
+		return nil, syscall.ECONNREFUSED
+	}
+	return s.slowNode.RoundTrip(r)
+}
+
+func TestCallWaitsForTheSocketToBeReplaced(t *testing.T) {
+	mux := http.NewServeMux()
+	Handle(mux, "echo", func(_ context.Context, p Page) (Page, error) { return p, nil })
+	for _, runs := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clientOfSlowNode(0, time.Minute, mux)
+			c.http.Transport = staleSocket{slowNode{time.Now().Add(time.Second), mux}}
+			c.Runs = func() bool { return runs }
+			got, err := Call[Page](t.Context(), c, "echo", Page{Prefix: "ann"})
+			if (err == nil) != runs || runs && got.Prefix != "ann" {
+				t.Errorf("the node runs: %t; got %+v, error %v", runs, got, err)
+			}
+		})
+	}
 }

@@ -88,3 +88,22 @@ func TestMonthsGetANotice(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlierLeaderIsReported(t *testing.T) {
+	a := account{}
+	a.Shard = 1
+	var notices []string
+	ctx := notice.With(t.Context(), func(text string) { notices = append(notices, text) })
+	replies{1: {MatchesWords: true}, 2: {err: covey.Unavailable}}.noteEarlierLeaders(ctx)
+	if len(notices) > 0 {
+		t.Errorf("without an earlier leader: %q", notices)
+	}
+	replies{1: {}}.noteEarlierLeaders(ctx)
+	if len(notices) != 1 || !strings.Contains(notices[0], "earlier release") {
+		t.Errorf("with an earlier leader: %q", notices)
+	}
+	rejected := replies{1: {err: covey.Errorf(covey.Invalid, "invalid query")}}
+	if r := rejected.of(a); !r.Failed || !strings.Contains(r.Problem, "finish the upgrade") {
+		t.Errorf("a query that the leader rejects: %+v", r)
+	}
+}

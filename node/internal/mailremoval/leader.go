@@ -63,7 +63,7 @@ func (s *Service) serve(ctx context.Context, t task) (reply, error) {
 }
 
 func (w *worker) run(ctx context.Context) (reply, error) {
-	out := reply{Results: make(map[covey.AccountID]result)}
+	out := reply{Results: make(map[covey.AccountID]result), MatchesWords: true}
 	for _, a := range w.Accounts {
 		r, err := w.serveAccount(ctx, a)
 		switch {

@@ -65,6 +65,9 @@ func (s *Service) page(ctx context.Context, sc *scope, at cursor, t task) (page,
 		return p, err
 	}
 	replies := s.dispatch(ctx, t, accounts)
+	if t.Step == searchStep {
+		replies.noteEarlierLeaders(ctx)
+	}
 	for _, a := range accounts {
 		p.changed += replies.of(a).Changed // these are not dropped, because repeating them would count 0
 	}

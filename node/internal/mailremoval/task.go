@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
@@ -60,6 +61,8 @@ type reply struct {
 	Queued      int  // copies in the shard's queues
 	QueuesKnown bool // the queues were read to their end
 
+	MatchesWords bool // false in the releases that matched each term of a query anywhere
+
 	err error
 }
 
@@ -87,6 +90,10 @@ func (rs replies) of(a account) result {
 		return result{}
 	}
 	reply := rs[a.Shard]
+	if errors.Is(reply.err, covey.Invalid) { // this node has accepted the query
+		text := fmt.Sprintf("the leader of shard %d does not understand the query; finish the upgrade first", a.Shard)
+		return result{Problem: text, Cause: reply.err.Error(), Failed: true, WholeShard: true}
+	}
 	if reply.err != nil {
 		text := fmt.Sprintf("the mailboxes in shard %d are unavailable; repeat the command when they are back", a.Shard)
 		return result{Problem: text, Cause: reply.err.Error(), Failed: true, WholeShard: true}
@@ -94,6 +101,15 @@ func (rs replies) of(a account) result {
 	r, started := reply.Results[a.ID]
 	r.notStarted = !started
 	return r
+}
+
+// noteEarlierLeaders warns if a query had another meaning in some shard.
+func (rs replies) noteEarlierLeaders(ctx context.Context) {
+	for _, r := range rs {
+		if r.err == nil && !r.MatchesWords {
+			notice.Add(ctx, "some accounts were searched by a node of an earlier release, which matches inside words and domains, and does not check -in: or spare its subfolders; check the matches, or finish the upgrade first")
+		}
+	}
 }
 
 // sumsOf returns the checksums of the accounts' references.

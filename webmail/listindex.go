@@ -114,7 +114,8 @@ func (x indexer) index(kind indexKind, uids []storage.UIDRange) (listIndex, erro
 		known = uidset.Append(known, e.uid)
 	}
 	oldest := x.view.UID(x.view.Len() - min(x.view.Len(), maxIndexLength) + 1)
-	missing := storage.Subtract(uidset.Intersect(uids, uidset.From(oldest)), known)
+	wanted := uidset.Intersect(uids, uidset.From(oldest))
+	missing := storage.Subtract(wanted, uidset.Intersect(known, wanted)) // Subtract takes only a subset
 	if len(missing) == 0 {
 		return index, nil
 	}
@@ -177,7 +178,8 @@ func (x indexer) read(kind indexKind, uids []storage.UIDRange) (listIndex, error
 }
 
 // nameKeyOf returns the key of the first name in a message's row. Leading punctuation is ignored,
-// because lists write names such as "'Pat Doe' via Growers".
+// because lists write names such as "'Pat Doe' via Growers". "Doe, Jo" is sorted as "Jo Doe", because
+// a conversation's row shows "Jo".
 func nameKeyOf(kind indexKind, summary []byte) (key nameKey) {
 	if kind == attachmentIndex {
 		return key
@@ -191,7 +193,11 @@ func nameKeyOf(kind indexKind, summary []byte) (key nameKey) {
 		names = slices.Concat(header.To, header.Cc, header.Bcc)
 	}
 	if len(names) > 0 {
-		copy(key[:], strings.TrimLeftFunc(textclean.Fold(displayName(&names[0])), unicode.IsPunct))
+		name := displayName(&names[0])
+		if last, rest, found := strings.Cut(name, ", "); found && strings.HasPrefix(rest, givenName(name)) {
+			name = rest + " " + last
+		}
+		copy(key[:], strings.TrimLeftFunc(textclean.Fold(name), unicode.IsPunct))
 	}
 	return key
 }

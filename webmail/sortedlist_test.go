@@ -317,3 +317,22 @@ func BenchmarkSortedList(b *testing.B) {
 		}
 	}
 }
+
+// The index is extended for other messages than those it has, as when the user changes the filter.
+func TestIndexServesEveryFilter(t *testing.T) {
+	s := newSite(t)
+	appendListed(t, s.account(), "INBOX", mixedMail...)
+	appendListed(t, s.account(), "INBOX", listedMail{from: `"Abbot, Will" <ww@farm.example>`, subject: "Wool", file: true})
+	s.do("/show", url.Values{"show": {"single"}})
+	for range 2 {
+		for path, want := range map[string]string{
+			"/?sort=sender":                  "Re: Frost,Seeds,Frost,Fence,Wool,Hay",
+			"/?sort=sender&only=unread":      "Re: Frost,Seeds,Wool",
+			"/?sort=sender&only=starred":     "Hay",
+			"/?sort=sender&only=attachments": "Frost,Fence,Wool",
+		} {
+			s.wantListed(path, want)
+			s.shows(path, "-This folder is large")
+		}
+	}
+}

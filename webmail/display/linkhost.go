@@ -104,7 +104,7 @@ func (k *linkChecker) realHost(text, target string) string {
 	}
 	target = withoutGateways(target)
 	host := hostOf(target)
-	if host == "" || siteOf(host) == shown || k.isTracked(shown, target) {
+	if host == "" || siteOf(host) == shown || k.isTracked(text, shown, target) {
 		return ""
 	}
 	if len(host) > maxHostLength {
@@ -115,10 +115,12 @@ func (k *linkChecker) realHost(text, target string) string {
 
 // isTracked reports whether a link to the shown site plausibly passes through the sender's click tracker.
 // Anybody can imitate a tracker, so that is not enough: the site must be the sender's own, or the message
-// a newsletter. It must not be the recipient's, which is what phishing for mail passwords shows.
-func (k *linkChecker) isTracked(shown, target string) bool {
+// a newsletter that only names it, without a URL such as https://bank.example/login. It must not be the
+// recipient's, which is what phishing for mail passwords shows.
+func (k *linkChecker) isTracked(text, shown, target string) bool {
 	own := shown == k.sender
-	if !own && !k.newsletter || slices.Contains(k.recipients, shown) {
+	mentioned := k.newsletter && !strings.Contains(text, "/")
+	if !own && !mentioned || slices.Contains(k.recipients, shown) {
 		return false
 	}
 	if next := embeddedURL(target); next != "" {

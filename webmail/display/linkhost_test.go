@@ -57,7 +57,9 @@ func TestLinkShowsRealHost(t *testing.T) {
 		{personalHeader, "bank.example", "https://protect-eu.mimecast.com/s/1a2b?domain=bank.example", ""},
 		{personalHeader, safeLinks + "https%3A%2F%2Fbank.example", "https://bank.example/", ""},
 		{shopHeader, "www.shop.example", "https://u1.ct.sendgrid.net/ls/click?upn=1a2b", ""},
-		{newsletterHeader, "https://partner.example/sale", "https://click.mailer.example/1a2b", ""},
+		{newsletterHeader, "www.partner.example", "https://click.mailer.example/1a2b", ""},
+		{newsletterHeader, "https://www.shop.example/sale", "https://click.mailer.example/1a2b", ""},
+		{newsletterHeader, "https://bank.example/signin", "https://click.mailer.example/1a2b", "click.mailer.example"},
 		{newsletterHeader, "partner.example", "https://mailer.example/Zm9vYmFyYmF6cXV4MTIzNDU2", ""},
 		{newsletterHeader, "partner.example", "https://mailer.example/out?to=https%3A%2F%2Fwww.partner.example%2F", ""},
 	} {

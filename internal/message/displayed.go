@@ -25,20 +25,26 @@ func (p *Part) DisplayedText(body io.Reader) io.Reader {
 	return &unquoter{src: r}
 }
 
+// japaneseEscape starts the Japanese characters in ISO-2022-JP.
+const japaneseEscape = "\x1b$"
+
 // displayedCharsetReader is like charsetReader, but also recognizes charsets by their first bytes, as
 // webmail does. Summaries are replicated, so charsetReader itself cannot learn that.
 func displayedCharsetReader(p *Part, body io.Reader) io.Reader {
 	r := bufio.NewReaderSize(body, charsetSample)
 	start, _ := r.Peek(charsetSample) // a read error recurs on the next read
+	label := p.Param("charset")
+	isLabeled := charset.NewDecoder(label) != nil
+	startsWithASCII := len(start) == charsetSample && asciiLength(start) == len(start)
 	name := ""
 	switch {
 	case bytes.HasPrefix(start, []byte("\xff\xfe")):
 		name = "utf-16le"
 	case bytes.HasPrefix(start, []byte("\xfe\xff")):
 		name = "utf-16be"
-	case bytes.Contains(start, []byte("\x1b$")) && charset.NewDecoder(p.Param("charset")) == nil:
+	case !isLabeled && bytes.Contains(start, []byte(japaneseEscape)):
 		name = "iso-2022-jp"
-	case p.Media == "text/html" && len(start) == charsetSample && asciiLength(start) == len(start):
+	case p.Media == "text/html" && startsWithASCII && (!isLabeled || charset.ExtendsASCII(label)):
 		return &lateDecoder{part: p, start: bytes.Clone(start), src: r}
 	default:
 		return charsetReader(p, r)
@@ -65,13 +71,16 @@ func (d *lateDecoder) Read(p []byte) (int, error) {
 	}
 	d.decoded = d.src
 	name := charsetOf(d.part, append(d.start, sample...))
+	if charset.NewDecoder(name) == nil && bytes.HasPrefix(sample, []byte(japaneseEscape)) {
+		name = "iso-2022-jp"
+	}
 	if decoder := charset.NewDecoder(name); decoder != nil {
 		d.decoded = transform.NewReader(d.src, decoder)
 	}
 	return d.decoded.Read(p)
 }
 
-// asciiLength returns the length of the start of b that is the same text in any charset of the web.
+// asciiLength returns the length of the start of b that is ASCII, without escape sequences and NULs.
 func asciiLength(b []byte) int {
 	for i, c := range b {
 		if c >= utf8.RuneSelf || c == 0 || c == '\x1b' {

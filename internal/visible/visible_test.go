@@ -78,6 +78,8 @@ var texts = map[string]struct {
 	"charset after a style sheet":    {message: "Content-Type: text/html\n\n<meta charset=windows-1251>" + longStyle + "\xcf\xf0\xe8\xe2\xe5\xf2", text: []string{"привет"}},
 	"mislabeled after a style sheet": {message: "Content-Type: text/html; charset=iso-8859-1\n\n" + longStyle + "Herr Müller", text: []string{"herr muller"}},
 	"Japanese after a style sheet":   {message: "Content-Type: text/html; charset=iso-2022-jp\n\n" + longStyle + "\x1b$BJs9p\x1b(B", text: []string{"報告"}},
+	"UTF-7 after a style sheet":      {message: "Content-Type: text/html; charset=utf-7\n\n" + longStyle + "Herr M+APw-ller", text: []string{"herr muller"}},
+	"unlabeled after a style sheet":  {message: "Content-Type: text/html\n\n" + longStyle + "\x1b$BJs9p\x1b(B", text: []string{"報告"}},
 	"unlabeled Japanese":             {message: "Subject: a\n\n\x1b$BJs9p\x1b(B\n", text: []string{"報告"}},
 	"UTF-16":                         {message: "Content-Transfer-Encoding: base64\n\n//5oAGUAbABsAG8A\n", text: []string{"hello"}},
 	"attached message": {

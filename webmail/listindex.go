@@ -179,7 +179,7 @@ func (x indexer) read(kind indexKind, uids []storage.UIDRange) (listIndex, error
 
 // nameKeyOf returns the key of the first name in a message's row. Leading punctuation is ignored,
 // because lists write names such as "'Pat Doe' via Growers". "Doe, Jo" is sorted as "Jo Doe", because
-// a conversation's row shows "Jo".
+// a row with several authors shows "Jo".
 func nameKeyOf(kind indexKind, summary []byte) (key nameKey) {
 	if kind == attachmentIndex {
 		return key

@@ -147,7 +147,7 @@ func isDatedHeader(block []textLine) bool {
 		case subjectLine.MatchString(l.text):
 			hasSubject = true
 		case strings.Contains(l.text, "@"):
-			hasAddress = true
+			hasAddress = hasAddress || i == 0 || fieldLine.MatchString(l.text)
 		case i > 0:
 			hasDate = hasDate || strings.ContainsAny(l.text, "0123456789")
 			hasTime = hasTime || timeOfDay.MatchString(l.text)

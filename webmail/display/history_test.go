@@ -177,6 +177,7 @@ func FuzzHistory(f *testing.F) {
 func TestFieldsThatAreNoHeaderStayVisible(t *testing.T) {
 	for what, body := range map[string]string{
 		"journey": "I booked this train:\n\nFrom: London\nTo: Paris\nDate: 3 May, 9:14\n\nPlease pay 120 EUR by Friday.\n",
+		"ticket":  "Here it is:\n\nFrom: London\nTo: Paris\nDate: 03.05.2027\nContact: help@rail.example\n\nPlease print it.\n",
 		"booking": "Rezerwacja jest gotowa.\n\nOd: 3 maja\nDo: 7 maja\nCena: 900 zl\n\nProsimy o zaliczkę.\n",
 		"draft":   "Please use this:\n\nFrom: noreply@example.org\nTo: all customers\nSubject: Sale 2027\n\nAnd do not send it before Monday.\n",
 	} {

@@ -98,6 +98,7 @@ func TestOutageVerdict(t *testing.T) {
 }
 
 func TestMixKillsANodeInEveryLoad(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	server, smtp, pop3 := serveMail(t, "")
 	var dead atomic.Bool

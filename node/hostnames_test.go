@@ -79,6 +79,7 @@ func handshakeAfter(t *testing.T, n *Node, service string, dialogue []string, co
 }
 
 func TestDomainHostGetsACertificateWhenItMoves(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	const probe = "a.customer.example"
 	dns := dnsstub.Start(t, time.Hour)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -41,6 +42,7 @@ func recipientsOf(list []admin.Outgoing) (names []string) {
 // What another server puts off can be looked at, held, sent at once and given up on any
 // node, whichever leads the shard.
 func TestOperatorsChangeMailThatLeaves(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	cfg := config(t.TempDir())
 	server := outside(t, &cfg)

@@ -21,6 +21,7 @@ import (
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/internal/testenv/mxstub"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 )
 
@@ -229,6 +230,7 @@ type signupOutcome struct {
 }
 
 func TestPendingDomainOnEveryPath(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	s := newSignup(t)
 	// All of this is stored while firm.test is active, as for a customer who then leaves.
@@ -358,6 +360,7 @@ func TestQueuedMailIsDeliveredAfterActivation(t *testing.T) {
 }
 
 func TestAcceptedMailWhenADomainReturnsToPending(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	s := newSignup(t)
 	s.addUser("late@firm.test")

@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey/internal/restorehold"
 	"github.com/covey-mail/covey/internal/testenv/dnsstub"
 	"github.com/covey-mail/covey/internal/testenv/pushtest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/storage"
 )
@@ -91,6 +92,7 @@ func accountOf(t *testing.T, n *Node, address string) directory.Account {
 }
 
 func TestPushInACluster(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	const user = "alice@example.org"
 	service := pushtest.New(t)

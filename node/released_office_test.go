@@ -43,11 +43,9 @@ type officeCalendar struct {
 // An upgrade keeps everything that clients have cached, and deleted mail. A restore keeps the rest.
 // The mail is converted and packed in the sample of 5507605d.
 func TestReleasedOffice(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	commits := []string{"ea13223a", "5507605d"}
-	if servertest.Quick() {
-		commits = commits[:1]
-	}
 	for _, commit := range commits {
 		t.Run(commit, func(t *testing.T) { testReleasedOffice(t, commit) })
 	}

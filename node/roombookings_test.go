@@ -9,6 +9,7 @@ import (
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/meeting"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -60,6 +61,7 @@ func (x bookingTest) awaitCopy(a directory.Account, text string, want bool) {
 }
 
 func TestUndeleteAndRemovalReachRoom(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	x := newBookingTest(t)
 	undelete := admin.UndeleteRequest{DeletedRequest: admin.DeletedRequest{Name: aliceAddr}}
@@ -127,6 +129,7 @@ func TestPeriodicReviewFreesRoomAfterCrash(t *testing.T) {
 }
 
 func TestRestoreByTheNodeBooksRoom(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	x := newBookingTest(t)
 	backups := stateCase{t: t, stateFixture: &stateFixture{n: x.n, repository: t.TempDir()}}

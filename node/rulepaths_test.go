@@ -227,6 +227,7 @@ func (r ruleRig) tryRule(rule mailrule.Rule, kind string, paths []rulePath, cell
 }
 
 func TestRulesOnEveryPath(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	r := newRuleRig(t)
 	call(t, r.n, ops.RouteAdd, routeTo("device", signupDevice, admin.RouteOptions{Account: bobAddr}))

@@ -18,6 +18,7 @@ import (
 	"github.com/covey-mail/covey/internal/notice"
 	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/internal/testenv/pushtest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/control"
 )
@@ -77,6 +78,7 @@ func loginReplies(t *testing.T, n *Node, password string) map[string]string {
 }
 
 func TestSuspensionDeniesLogins(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	cfg := onTheWeb(config(t.TempDir()))
 	cfg.Listen.Console, cfg.Listen.ManageSieve = []string{"127.0.0.1:0"}, []string{"127.0.0.1:0"}

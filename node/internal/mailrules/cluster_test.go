@@ -11,11 +11,13 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/mailrule"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/nodetest"
 )
 
 func TestRulesInACluster(t *testing.T) {
+	servertest.TakesLong(t)
 	c := nodetest.Started(t, 3, nodetest.Options{Shards: 1})
 	c.Settle()
 	nodes := c.Nodes()

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 )
 
 func TestReconnecting(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 // A script may run its first command as soon as the admin socket exists.
 func TestCommandsWaitForAStartingNode(t *testing.T) {
+	servertest.TakesLong(t)
 	t.Parallel()
 	smallServer(t)
 	systemd := notifications(t)

@@ -65,7 +65,7 @@ var (
 	delaySubject   = regexp.MustCompile(`(?i)delay|warning|temporar`)
 )
 
-// reportsFailure reports whether a report says that delivery has failed for good.
+// reportsFailure reports whether a report says that delivery has failed permanently.
 func reportsFailure(o *openMessage, kind reportKind) (bool, error) {
 	subject := o.sum.Header.SubjectText()
 	switch kind {

@@ -158,3 +158,7 @@ const LevelHosting = feature.LevelHosting
 // LevelRules adds the rules for incoming and outgoing mail (directory command version 24), and the
 // removal of messages across accounts.
 const LevelRules = feature.LevelRules
+
+// LevelRepair adds checksums to the pages of the databases, which an older version would leave stale,
+// and the automatic repair of a damaged replica.
+const LevelRepair = feature.LevelRepair

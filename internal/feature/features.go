@@ -166,4 +166,7 @@ var (
 
 	MailRules   = Feature{level: LevelRules, name: "rules for incoming and outgoing mail"}
 	MailRemoval = Feature{level: LevelRules, name: "searching and removing mail across accounts"}
+
+	PageChecksums = Feature{level: LevelRepair, name: "checksums for database pages"}
+	ReplicaRepair = Feature{level: LevelRepair, name: "the automatic repair of damaged databases"}
 )

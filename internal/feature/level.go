@@ -2,7 +2,7 @@ package feature
 
 // Newest is the highest cluster level that this version supports. Add a level whenever commands or
 // the protocol between nodes change in a way that earlier versions would not understand.
-const Newest = LevelRules
+const Newest = LevelRepair
 
 // The cluster levels. Package directory publishes them, and describes what each adds to the formats.
 // All other code names a Feature.
@@ -52,4 +52,5 @@ const (
 	LevelOptions        = 37
 	LevelHosting        = 38
 	LevelRules          = 39
+	LevelRepair         = 40
 )

@@ -228,8 +228,9 @@ const (
 
 // A database is an SQLite connection with prepared statements. It is not safe for concurrent use.
 type database struct {
-	conn   *sqlite.Conn
-	source *snapshot.Source // for snapshots
+	conn    *sqlite.Conn
+	source  *snapshot.Source // for snapshots
+	monitor *damageMonitor
 
 	cacheBytes int64
 	finalized  bool // it has finalizedFormat
@@ -249,9 +250,9 @@ func openDatabase(cfg Config) (*database, error) {
 	}
 	conn, err := sqlitefile.Open(cfg.Path, cfg.VFS)
 	if err != nil {
-		return nil, err
+		return nil, cfg.monitor.check(err)
 	}
-	db := &database{conn: conn, source: snapshot.NewSource(cfg.FS, cfg.Path), cacheBytes: cmp.Or(cfg.CacheBytes, 16<<20)}
+	db := &database{conn: conn, monitor: cfg.monitor, source: snapshot.NewSource(cfg.FS, cfg.Path), cacheBytes: cmp.Or(cfg.CacheBytes, 16<<20)}
 	changed, err := db.prepare()
 	if err == nil && changed {
 		err = cfg.FS.SyncDir(filepath.Dir(cfg.Path)) // a new file can be lost in a crash until its directory is synced
@@ -290,7 +291,7 @@ func (db *database) prepare() (changed bool, err error) {
 		"PRAGMA wal_autocheckpoint=0", // limitWAL decides when a checkpoint is safe
 	} {
 		if err := sqlitex.ExecuteTransient(db.conn, pragma, nil); err != nil {
-			return false, fmt.Errorf("%s: %w", pragma, err)
+			return false, db.monitor.check(fmt.Errorf("%s: %w", pragma, err))
 		}
 	}
 	version, err := db.storedFormat()
@@ -330,7 +331,7 @@ func (db *database) upgrade(version int64, scripts []string) error {
 	}
 	script = fmt.Sprintf("%s PRAGMA user_version = %d;", script, newest)
 	if err := sqlitex.ExecuteScript(db.conn, script, nil); err != nil {
-		return fmt.Errorf("upgrade to format %d from format %d: %w", newest, version, err)
+		return fmt.Errorf("upgrade to format %d from format %d: %w", newest, version, db.monitor.check(err))
 	}
 	return nil
 }
@@ -342,11 +343,11 @@ func (db *database) exec(query string, args ...any) error {
 
 // query runs a statement and calls row for each row. Arguments may be string, bool, int64 or
 // []byte. Parameters in a WHERE or LIMIT clause are wrapped in an expression; the statement type in
-// package storage explains why.
+// package storage explains why. If row returns covey.Corrupt, that counts as damage.
 func (db *database) query(query string, args []any, row func(*sqlite.Stmt) error) error {
 	stmt, err := db.conn.Prepare(query)
 	if err != nil {
-		return err
+		return db.monitor.check(db.blameSchema(err))
 	}
 	for i, arg := range args {
 		switch v := arg.(type) {
@@ -377,7 +378,7 @@ func (db *database) query(query string, args []any, row func(*sqlite.Stmt) error
 			if resetErr := stmt.Reset(); err == nil {
 				err = resetErr
 			}
-			return err
+			return db.monitor.check(err)
 		}
 	}
 }

@@ -98,8 +98,7 @@ func (r *restorer) Finish() error {
 // withDatabase opens the staged database and calls f. On success, f's changes are on stable
 // storage.
 func (r *restorer) withDatabase(f func(*database) error) error {
-	cfg := r.state.cfg
-	cfg.Path = r.db.Name()
+	cfg := r.state.cfg.staged(r.db.Name())
 	db, err := openDatabase(cfg)
 	if err != nil {
 		return classifySnapshotError(err)

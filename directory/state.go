@@ -51,6 +51,8 @@ type Config struct {
 
 	// VFS is the name of the SQLite VFS that corresponds to FS. Only tests set it.
 	VFS string
+
+	monitor *damageMonitor // set by OpenState
 }
 
 // A State is the local replica of the directory, and implements replica.StateMachine. Apply and
@@ -226,6 +228,7 @@ func OpenState(cfg Config) (*State, error) {
 	if cfg.AddressBytes <= 0 {
 		cfg.AddressBytes = 128 << 20
 	}
+	cfg.monitor = new(damageMonitor)
 	cfg.FS = cmp.Or(cfg.FS, durable.OS())
 	if err := snapshot.Recover(cfg.FS, cfg.Path, nil); err != nil {
 		return nil, fmt.Errorf("open directory %s: %w", cfg.Path, err)
@@ -240,7 +243,7 @@ func open(cfg Config) (*State, error) {
 	}
 	s := &State{cfg: cfg, db: db, commitAt: commandsPerCommit, digest: xxhash.New()}
 	if err := s.reload(); err != nil {
-		return nil, errors.Join(fmt.Errorf("read directory %s: %w", cfg.Path, err), db.close())
+		return nil, errors.Join(fmt.Errorf("read directory %s: %w", cfg.Path, cfg.monitor.check(err)), db.close())
 	}
 	s.changed = 0 // there are no watchers yet
 	return s, nil

@@ -60,7 +60,7 @@ func (r packReader) fail(id packID, cause error) {
 		where += fmt.Sprintf(" (account id:%d, folder %q, UIDs %d to %d)", q.intAt(0), q.textAt(1), q.intAt(2), q.intAt(3))
 	}
 	r.d.packs.suspect = cmp.Or(r.d.packs.suspect, id)
-	r.d.packs.err = covey.Errorf(covey.Corrupt, "%w: %s: %v", ErrCorruptPack, where, cause)
+	r.d.packs.err = r.d.monitor.check(covey.Errorf(covey.Corrupt, "%w: %s: %v", ErrCorruptPack, where, cause))
 }
 
 func (r packReader) load(id packID) *pack.Pack {

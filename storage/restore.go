@@ -92,8 +92,7 @@ func (r *restorer) Database(p []byte) error {
 // open opens the staged database and clears the segment index and usage, which describe the sending
 // node's log. The row in the "installed" table is replaced later, by Install.
 func (r *restorer) open() error {
-	cfg := r.shard.cfg
-	cfg.Path = r.db.Name()
+	cfg := r.shard.cfg.staged(r.db.Name())
 	m, err := openMachine(cfg)
 	if err != nil {
 		return err
@@ -246,8 +245,7 @@ func (s *shard) Install(in snapshot.Restorer, meta []byte) error {
 
 // storeInstallMeta stores Install's metadata in the "installed" table of the staged database.
 func (r *restorer) storeInstallMeta(meta []byte) error {
-	cfg := r.shard.cfg
-	cfg.Path = r.db.Name()
+	cfg := r.shard.cfg.staged(r.db.Name())
 	d, err := openDatabase(cfg)
 	if err != nil {
 		return err

@@ -43,6 +43,10 @@ type Config struct {
 	// any mailbox. Like Changed, it is called with no lock held and must not block.
 	Replaced func()
 
+	// Damaged, if not nil, is called whenever a use of the database finds it damaged, even during
+	// Open. Locks may be held, so it must not block or use the State.
+	Damaged func(error)
+
 	// Log holds the shard's bodies. Snapshot and Restore need it and fail if it is nil.
 	Log *seglog.Log
 
@@ -77,6 +81,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Replaced == nil {
 		c.Replaced = func() {}
+	}
+	if c.Damaged == nil {
+		c.Damaged = func(error) {}
 	}
 	c.FS = cmp.Or(c.FS, durable.OS())
 	if c.Clock == nil {
@@ -225,10 +232,7 @@ func (s *shard) applyOne(c seglog.Command) (*Result, []touch, []newMail) {
 	if s.commands == 0 {
 		s.firstUncommitted = s.cfg.Clock()
 	}
-	r, err := s.m.apply(c)
-	if err == nil {
-		err = takePackError(s.m.t)
-	}
+	r, err := applyChecked(s.m, c)
 	s.commands++
 	s.entries++
 	if err == nil {

@@ -69,6 +69,7 @@ type database struct {
 	source       *snapshot.Source // for snapshots
 	path         string
 	log          *slog.Logger
+	monitor      damageMonitor
 	maxMailboxes int           // maximum number of cached mailboxes
 	err          error         // the first error
 	writing      bool          // a transaction is open
@@ -118,10 +119,11 @@ func openDatabase(cfg Config) (*database, error) {
 	}
 	conn, err := sqlitefile.Open(cfg.Path, cfg.VFS)
 	if err != nil {
-		return nil, err
+		return nil, damageMonitor(cfg.Damaged).check(err)
 	}
 	d := &database{
 		conn: conn, source: snapshot.NewSource(cfg.FS, cfg.Path), path: cfg.Path, log: cfg.Logger, maxMailboxes: cfg.Mailboxes,
+		monitor:      cfg.Damaged,
 		accountIDs:   accountSet{},
 		accounts:     map[covey.AccountID]*account{},
 		boxes:        map[covey.MailboxID]*mailbox{},
@@ -198,10 +200,10 @@ func (d *database) checkSchema(shard covey.ShardID) {
 	v := d.query("PRAGMA user_version").scalar()
 	switch {
 	case d.err != nil:
-	case layout(v) > byMailbox:
-		d.fail(covey.Errorf(covey.Corrupt, "schema version %d is too new: this version of Covey supports up to %d", v, byMailbox))
+	case layout(v) > byMailbox: // d.fail would take an unsupported version for damage
+		d.err = covey.Errorf(covey.Corrupt, "schema version %d is too new: this version of Covey supports up to %d", v, byMailbox)
 	case v < firstVersion:
-		d.fail(covey.Errorf(covey.Corrupt, "schema version %d is not supported: it predates the first release of Covey, which used version %d", v, firstVersion))
+		d.err = covey.Errorf(covey.Corrupt, "schema version %d is not supported: it predates the first release of Covey, which used version %d", v, firstVersion)
 	case v < schemaVersion:
 		d.upgrade(v)
 	}
@@ -292,6 +294,7 @@ func (d *database) load(m *machine) {
 }
 
 // fail records err if it is the first error. It also records whether an I/O error has occurred.
+// An error of kind covey.Corrupt counts as damage.
 func (d *database) fail(err error) {
 	code := sqlite.ErrCode(err).ToPrimary()
 	if code == sqlite.ResultIOErr {
@@ -303,12 +306,10 @@ func (d *database) fail(err error) {
 	switch code {
 	case sqlite.ResultFull:
 		err = covey.Errorf(covey.DiskFull, "%w", err)
-	case sqlite.ResultCorrupt, sqlite.ResultNotADB:
-		err = covey.Errorf(covey.Corrupt, "%w", err)
 	case sqlite.ResultBusy, sqlite.ResultLocked:
 		err = covey.Errorf(covey.InUse, "%w", err)
 	}
-	d.err = err
+	d.err = d.monitor.check(err)
 }
 
 func (d *database) firstError() error { return d.err }

@@ -173,7 +173,9 @@ func start(t testing.TB, change func(*rig, *Config)) *rig {
 	}
 	r.addr = l.Addr().String()
 	served := make(chan error, 1)
-	go func() { served <- door.Serve(l) }()
+	accepting := make(chan struct{})
+	go func() { served <- door.Serve(watchedListener{l, sync.OnceFunc(func() { close(accepting) })}) }()
+	<-accepting // a test that never connects could otherwise close the server first, and Serve would fail
 	t.Cleanup(func() {
 		if err := door.Close(); err != nil {
 			t.Errorf("close: %v", err)
@@ -183,6 +185,17 @@ func start(t testing.TB, change func(*rig, *Config)) *rig {
 		}
 	})
 	return r
+}
+
+// A watchedListener reports each call of Accept.
+type watchedListener struct {
+	net.Listener
+	accepting func()
+}
+
+func (l watchedListener) Accept() (net.Conn, error) {
+	l.accepting()
+	return l.Listener.Accept()
 }
 
 type testLog struct{ t testing.TB }

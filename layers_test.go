@@ -104,6 +104,7 @@ var layers = map[string]int{
 	"internal/admin/setupfile":        10,
 	"node/internal/peers":             10,
 	"node/internal/probe":             10,
+	"node/internal/repair":            10,
 	"node/internal/pickup":            10,
 	"node/internal/quotawarn":         10,
 	"node/internal/stablename":        10,

@@ -26,6 +26,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/contents"
 	"github.com/covey-mail/covey/node/internal/lineage"
 	"github.com/covey-mail/covey/node/internal/quotawarn"
+	"github.com/covey-mail/covey/node/internal/repair"
 	"github.com/covey-mail/covey/node/quota"
 	"github.com/covey-mail/covey/node/route"
 	"github.com/covey-mail/covey/replica"
@@ -42,7 +43,8 @@ type engine struct {
 	directory   *directory.Service
 	replicas    *cluster.Replicas
 	databases   contents.Local
-	shards      *route.Shards // routes requests to shards on any node
+	findings    *repair.Ledger // the damage found in the databases
+	shards      *route.Shards  // routes requests to shards on any node
 	mailboxes   *mailbox.Service
 	collections *collection.Service
 	meetings    *meeting.Service
@@ -66,6 +68,7 @@ type engine struct {
 func (n *Node) openEngine(context.Context) (err error) {
 	e := &n.engine
 	e.stopped = make(chan struct{})
+	e.findings = repair.OpenLedger(n.dataDir, n.log)
 	sizes := n.memory.engineSizes(1)
 	e.log, err = seglog.Open(seglog.Config{
 		CacheBytes: sizes.logCache,

@@ -441,6 +441,7 @@ type Replica struct {
 	Silent  bool   `json:"silent,omitempty"`  // not responding to the leader
 	Copying bool   `json:"copying,omitempty"` // receiving a snapshot
 	Stopped bool   `json:"stopped,omitempty"` // the group no longer runs on that node: see Shard.Stopped
+	Damaged bool   `json:"damaged,omitempty"` // its database is damaged: see Shard.Repairs
 
 	// Behind is when the replica began to lack committed entries, according to the leader. It is
 	// set only after the lag has lasted several seconds.
@@ -512,6 +513,8 @@ type Status struct {
 	// that need attention now are also in Problems.
 	Warnings []Finding `json:"warnings,omitempty"`
 
+	Repairs []Repair `json:"repairs,omitempty"` // of damaged databases, on the nodes that respond
+
 	Certificates []Certificate `json:"certificates,omitempty"` // the one that this node presents by default comes first
 
 	DiskFullSince *time.Time `json:"disk_full_since,omitempty"` // omitted if the disk is not full, or was already full at startup
@@ -549,6 +552,8 @@ type Shard struct {
 	Waiting    []string `json:"waiting_for,omitempty"` // nodes that a restore from backup is waiting for
 	Restoring  []string `json:"restoring,omitempty"`   // nodes whose replica has not finished a restore
 	Unverified bool     `json:"unverified,omitempty"`  // the leader did not respond, so the state of the replicas is unknown
+
+	Repairs []Repair `json:"repairs,omitempty"` // of its replicas
 
 	// Changing is set while a replica still needs a quorum of the previous voters too.
 	Changing bool `json:"changing_voters,omitempty"`

@@ -245,7 +245,11 @@ type database struct {
 // openDatabase opens or creates the file, readable only by its owner, and locks it for this
 // process.
 func openDatabase(cfg Config) (*database, error) {
-	if err := sqlitefile.Create(cfg.FS, cfg.Path); err != nil {
+	create := sqlitefile.Create
+	if cfg.Checksums {
+		create = sqlitefile.CreateChecksummed
+	}
+	if err := create(cfg.FS, cfg.Path); err != nil {
 		return nil, err
 	}
 	conn, err := sqlitefile.Open(cfg.Path, cfg.VFS)

@@ -20,7 +20,7 @@ type Inspector struct{ State *State }
 // original describes the database file. The caller must hold mu.
 func (i Inspector) original() inspect.Original {
 	s := i.State
-	return inspect.Original{FS: s.cfg.FS, Path: s.cfg.Path, VFS: s.cfg.VFS, Source: s.db.source, Checkpoint: s.checkpointLocked}
+	return inspect.Original{FS: s.cfg.FS, Path: s.cfg.Path, VFS: s.cfg.VFS, Source: s.db.source, Conn: s.db.conn, Checkpoint: s.checkpointLocked}
 }
 
 // Applied implements inspect.Database.
@@ -38,8 +38,9 @@ func (i Inspector) Reserve(ctx context.Context, req inspect.Request) (*inspect.C
 }
 
 // Digest implements inspect.Database.
-func (Inspector) Digest(c *inspect.Copy) (inspect.Digest, error) {
-	return contentsDefinition().Digest(c)
+func (i Inspector) Digest(c *inspect.Copy) (inspect.Digest, error) {
+	digest, err := contentsDefinition().Digest(c)
+	return digest, i.report(err)
 }
 
 // Check implements inspect.Database.
@@ -54,7 +55,7 @@ func (i Inspector) Check(c *inspect.Copy) ([]error, error) {
 	if err != nil && covey.KindOf(err) != covey.Corrupt {
 		return nil, err // a query that was cut short looks like missing rows
 	}
-	return found, err
+	return found, i.report(err)
 }
 
 // freeze starts c, and clones the in-memory state that checkTables compares with the tables. The

@@ -32,9 +32,13 @@ func plug(disk *durabletest.Disk) (*plugged, error) {
 		return nil, err
 	}
 	p := &plugged{vfs: vfs, gate: make(chan struct{})}
-	fsys := &durabletest.Watched{FS: disk, Read: func(string) { <-p.gate }} // SQLite reads past it
+	fsys := &durabletest.Watched{FS: disk, Read: func(name string) { // SQLite reads past it
+		if name == "/node/directory.db" {
+			<-p.gate
+		}
+	}}
 	if err = fsys.MkdirAll("/node", 0o700); err == nil {
-		p.State, err = OpenState(Config{Path: "/node/directory.db", FS: fsys, VFS: vfs.Name()})
+		p.State, err = OpenState(Config{Path: "/node/directory.db", FS: fsys, VFS: vfs.Name(), Checksums: true})
 	}
 	if err != nil {
 		return nil, errors.Join(err, vfs.Close())

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"zombiezen.com/go/sqlite/sqlitex"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/inspect"
 	"github.com/covey-mail/covey/internal/snapshot"
 )
 
@@ -26,7 +28,7 @@ func (s *State) Snapshot() (snapshot.Snapshot, error) {
 		out, err = s.copies.Open(s.Applied(), s.beginCopy)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("snapshot directory: %w", err)
+		return nil, fmt.Errorf("snapshot directory: %w", Inspector{s}.report(err))
 	}
 	return out, nil
 }
@@ -46,7 +48,13 @@ func (s *State) beginCopy(n uint64) (snapshot.Copy, error) {
 		return snapshot.Copy{}, err
 	}
 	head := snapshot.Header{Group: covey.DirectoryShard, Index: index, Hash: hash, Database: size}
-	return snapshot.Copy{Header: head, File: file}, nil
+	return snapshot.Copy{
+		Header: head, File: file,
+		Verify: func(ctx context.Context) error {
+			return inspect.ReadFile(ctx, file.Name(), s.cfg.VFS, inspect.CheckStructure)
+		},
+		Damaged: func(err error) { _ = Inspector{s}.report(err) },
+	}, nil
 }
 
 // A restorer receives a snapshot of the directory into a temporary (staged) database.

@@ -52,6 +52,10 @@ type Config struct {
 	// VFS is the name of the SQLite VFS that corresponds to FS. Only tests set it.
 	VFS string
 
+	// Checksums gives a new database page checksums, which older versions would not keep up to date. An
+	// existing database keeps its format.
+	Checksums bool
+
 	monitor *damageMonitor // set by OpenState
 }
 

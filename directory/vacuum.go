@@ -18,13 +18,14 @@ import (
 func (s *State) Vacuum(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.vacuumLocked(ctx); err != nil {
+	v := sqlitefile.Vacuum{FS: s.cfg.FS, Path: s.cfg.Path, VFS: s.cfg.VFS}
+	if err := s.vacuumLocked(ctx, v); err != nil {
 		return fmt.Errorf("vacuum directory: %w", err)
 	}
 	return nil
 }
 
-func (s *State) vacuumLocked(ctx context.Context) error {
+func (s *State) vacuumLocked(ctx context.Context, v sqlitefile.Vacuum) error {
 	if err := s.inspection.Discard(); err != nil { // the copy has the deleted rows too
 		return err
 	}
@@ -34,9 +35,8 @@ func (s *State) vacuumLocked(ctx context.Context) error {
 	if _, err := s.checkpointLocked(); err != nil {
 		return err
 	}
-	v := sqlitefile.Vacuum{FS: s.cfg.FS, Path: s.cfg.Path, VFS: s.cfg.VFS}
 	if err := v.Copy(ctx); err != nil {
-		return err
+		return Inspector{s}.report(err)
 	}
 	s.db.close() // everything has been checkpointed, so errors do not matter
 	err := v.Replace()

@@ -28,7 +28,8 @@ type inspector struct{ s *shard }
 // original describes the database file. The caller must hold mu.
 func (i inspector) original() inspect.Original {
 	s := i.s
-	return inspect.Original{FS: s.cfg.FS, Path: s.cfg.Path, VFS: s.cfg.VFS, Source: s.m.t.(*database).source, Checkpoint: s.checkpoint}
+	d := s.m.t.(*database)
+	return inspect.Original{FS: s.cfg.FS, Path: s.cfg.Path, VFS: s.cfg.VFS, Source: d.source, Conn: d.conn, Checkpoint: s.checkpoint}
 }
 
 func (i inspector) Applied() uint64 { return i.s.Applied() }
@@ -43,8 +44,9 @@ func (i inspector) Reserve(ctx context.Context, req inspect.Request) (*inspect.C
 	return s.inspection.Reserve(ctx, i.original(), req)
 }
 
-func (inspector) Digest(c *inspect.Copy) (inspect.Digest, error) {
-	return contentsDefinition().Digest(c)
+func (i inspector) Digest(c *inspect.Copy) (inspect.Digest, error) {
+	digest, err := contentsDefinition().Digest(c)
+	return digest, i.report(err)
 }
 
 func (i inspector) Check(c *inspect.Copy) ([]error, error) {
@@ -59,7 +61,7 @@ func (i inspector) Check(c *inspect.Copy) ([]error, error) {
 	if err != nil && covey.KindOf(err) != covey.Corrupt {
 		return nil, err // a query that was cut short looks like missing rows
 	}
-	return found, err
+	return found, i.report(err)
 }
 
 // freeze starts c, and clones the in-memory state that database.check compares with the tables. That

@@ -74,6 +74,7 @@ func (p *plugged) start(fsys durable.FS) (err error) {
 	for _, id := range shards {
 		s, err := storage.Open(storage.Config{
 			Shard: id, Path: fmt.Sprintf("/node/shards/%d.db", id), FS: fsys, VFS: p.vfs.Name(), Log: p.log, Clock: p.clock,
+			Checksums: id == 1, // cover both formats
 		})
 		if err != nil {
 			return err

@@ -185,6 +185,9 @@ func (r *restorer) Finish() error {
 	if s := r.d.queryText("PRAGMA quick_check(1)"); r.d.err == nil && s != "ok" {
 		return covey.Errorf(covey.Corrupt, "database: %s", s)
 	}
+	if err := (packReader{r.d}).decodeAll(); err != nil {
+		return err
+	}
 	d := r.d
 	r.m, r.d, r.w, r.buf, r.batch = nil, nil, nil, nil, nil
 	return r.closeStaged(d)

@@ -61,6 +61,10 @@ type Config struct {
 	// VFS is the name of the SQLite VFS that corresponds to FS. Only tests set it.
 	VFS string
 
+	// Checksums gives a new database page checksums, which older versions would not keep up to date. An
+	// existing database keeps its format.
+	Checksums bool
+
 	// Clock returns the node's time. It is used to schedule commits, and to check record expiry
 	// when it is behind the shard's clock. The default is time.Now.
 	Clock func() time.Time

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/inspect"
 	"github.com/covey-mail/covey/internal/snapshot"
 	"github.com/covey-mail/covey/internal/sqlitefile"
 )
@@ -27,7 +29,7 @@ func (s *shard) Snapshot() (snapshot.Snapshot, error) {
 		out, err = s.copies.Open(s.m.meta.applied, func(n uint64) (snapshot.Copy, error) { return s.beginCopy(d, n) })
 	}
 	if err != nil {
-		return nil, fmt.Errorf("snapshot shard %d: %w", s.cfg.Shard, err)
+		return nil, fmt.Errorf("snapshot shard %d: %w", s.cfg.Shard, inspector{s}.report(err))
 	}
 	return out, nil
 }
@@ -52,9 +54,12 @@ func (s *shard) beginCopy(d *database, n uint64) (snapshot.Copy, error) {
 		return snapshot.Copy{}, err
 	}
 	head.Database = size
+	verify := d.layout.verifySnapshot
 	return snapshot.Copy{
 		Header: head, File: file, Release: hold.Release,
-		Pieces: &pieceReader{log: s.cfg.Log, file: file, shard: s},
+		Pieces:  &pieceReader{log: s.cfg.Log, file: file, shard: s},
+		Verify:  func(ctx context.Context) error { return inspect.ReadFile(ctx, file.Name(), s.cfg.VFS, verify) },
+		Damaged: s.cfg.Damaged,
 	}, nil
 }
 

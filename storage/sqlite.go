@@ -111,7 +111,11 @@ type nameKey struct {
 }
 
 func openDatabase(cfg Config) (*database, error) {
-	if err := sqlitefile.Create(cfg.FS, cfg.Path); err != nil {
+	create := sqlitefile.Create
+	if cfg.Checksums {
+		create = sqlitefile.CreateChecksummed
+	}
+	if err := create(cfg.FS, cfg.Path); err != nil {
 		return nil, err
 	}
 	if err := cfg.FS.SyncDir(filepath.Dir(cfg.Path)); err != nil {

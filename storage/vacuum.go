@@ -55,7 +55,7 @@ func (v *vacuum) rewriteFile(ctx context.Context) error {
 		return err
 	}
 	if err := v.file.Copy(ctx); err != nil {
-		return err
+		return inspector{v.s}.report(err)
 	}
 	return v.finish()
 }

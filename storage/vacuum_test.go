@@ -159,7 +159,7 @@ type midVacuum struct {
 }
 
 func (m *midVacuum) Open(name string, flag int, perm os.FileMode) (durable.File, error) {
-	if strings.HasSuffix(name, "vacuum") {
+	if m.call != nil && strings.HasSuffix(name, "vacuum") {
 		m.once.Do(m.call)
 	}
 	return m.FS.Open(name, flag, perm)

@@ -27,6 +27,7 @@ type Original struct {
 	FS        durable.FS
 	Path, VFS string
 	Source    *snapshot.Source
+	Conn      *sqlite.Conn
 	// Checkpoint moves the complete state into the file.
 	Checkpoint func() (uint64, error)
 }
@@ -171,18 +172,29 @@ func (c *Copy) read(read func(context.Context, *sqlite.Conn) error) error {
 	if err != nil {
 		return err
 	}
-	conn, err := sqlitefile.OpenImmutable(file.Name(), c.vfs)
+	return ReadFile(c.ctx, file.Name(), c.vfs, read)
+}
+
+// ReadFile calls read with a read-only connection to a complete copy of one of this node's databases.
+// An error that means damage is marked; see package damage.
+func ReadFile(ctx context.Context, path, vfs string, read func(context.Context, *sqlite.Conn) error) error {
+	err := readFile(ctx, path, vfs, read)
+	return cmp.Or(ctx.Err(), sqlitefile.Classify(err)) // a query that was cut short can look like damage
+}
+
+func readFile(ctx context.Context, path, vfs string, read func(context.Context, *sqlite.Conn) error) error {
+	conn, err := sqlitefile.OpenImmutable(path, vfs)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	conn.SetInterrupt(c.ctx.Done())
+	conn.SetInterrupt(ctx.Done())
 	for _, pragma := range []string{"trusted_schema = OFF", "cell_size_check = ON", "cache_size = -8192"} {
 		if err := sqlitex.ExecuteTransient(conn, "PRAGMA "+pragma, nil); err != nil {
 			return err
 		}
 	}
-	return read(c.ctx, conn)
+	return read(ctx, conn)
 }
 
 // Close interrupts Read, removes the file and frees the slot. It is idempotent.

@@ -5,6 +5,7 @@
 // a snapshot. The packages that own the databases define what is checked and digested.
 //
 // A database has at most one such copy. Snapshots and erasure take precedence and cancel it.
+// Verifying its pages needs no copy.
 package inspect
 
 import (
@@ -41,6 +42,15 @@ type Database interface {
 	Digest(*Copy) (Digest, error)
 	// Check starts a copy that has no marker, and returns the violations of invariants in it.
 	Check(*Copy) ([]error, error)
+
+	// WithFile calls a function while the state machine is locked, unless that has failed or is closed.
+	WithFile(func(Original) error) error
+	// Verify runs a checkpoint, and then reads every page and decodes every pack, in place and in short
+	// steps. A finding is a marked error; see package damage.
+	Verify(context.Context) error
+	// AddChecksums rewrites the database with page checksums, and needs space for a copy. Check the
+	// database first, or old damage gets a valid checksum. It returns covey.InUse during a snapshot.
+	AddChecksums(context.Context) error
 }
 
 // Check verifies a copy of db, waiting as long as db is busy with another copy. An error means that

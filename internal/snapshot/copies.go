@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,12 @@ type Copy struct {
 	File    *FileCopy
 	Pieces  Pieces // nil if there are none
 	Release func() // optional; called on close to release the data that the snapshot pins
+
+	// Verify checks the complete File, in the background. If it or the copying returns a marked error
+	// (see package damage), that is passed to Damaged, and no further chunks are served. Neither
+	// function may use the state machine's locks.
+	Verify  func(context.Context) error
+	Damaged func(error)
 }
 
 // Pieces holds the data that the database refers to but does not contain, such as message bodies.
@@ -40,6 +47,7 @@ type Copies struct {
 type sharedCopy struct {
 	owner *Copies
 	copy  Copy
+	check *verification
 	users int // guarded by owner.mu
 
 	mu     sync.Mutex // guards the fields below; owner.mu is not acquired while it is held
@@ -64,7 +72,8 @@ func (c *Copies) Open(applied uint64, begin func(n uint64) (Copy, error)) (Snaps
 			return nil, err
 		}
 		i = len(c.list)
-		c.list = append(c.list, &sharedCopy{owner: c, copy: created, stream: NewStream(created.Header, created.File, created.Pieces)})
+		stream := NewStream(created.Header, created.File, created.Pieces)
+		c.list = append(c.list, &sharedCopy{owner: c, copy: created, check: startVerification(created), stream: stream})
 	}
 	c.list[i].users++
 	return &handle{shared: c.list[i]}, nil
@@ -111,6 +120,7 @@ func (s *sharedCopy) release() error {
 // close frees the snapshot's resources. It is idempotent.
 func (s *sharedCopy) close() error {
 	s.copy.File.Stop() // wakes a reader that is waiting for the copy while holding s.mu
+	s.check.stop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -142,10 +152,16 @@ func (u *handle) Size() int64 {
 
 func (u *handle) ReadChunk(n uint64) ([]byte, error) {
 	s := u.shared
+	if last := uint64(s.copy.Header.Size()-1) / payloadSize; n == last {
+		s.check.wait()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || u.closed.Load() {
 		return nil, covey.Errorf(covey.Unavailable, "snapshot of shard %d is closed", s.copy.Header.Group)
+	}
+	if err := s.check.finding(); err != nil {
+		return nil, fmt.Errorf("snapshot of shard %d: %w", s.copy.Header.Group, err)
 	}
 	b, err := s.stream.ReadChunk(n)
 	if err != nil && err != io.EOF {

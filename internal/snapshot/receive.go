@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/sqlitefile/pagesum"
 )
 
 // A Sink receives the contents of a stream, in the order in which its methods are listed. It must
@@ -205,8 +207,8 @@ func (s *Staging) Begin(h Header) error {
 	return err
 }
 
-// Write appends the next bytes of the database. It returns true once the database is complete, and
-// SQLite may then open the file.
+// Write appends the next bytes of the database. It returns true once the database is complete and
+// its pages have been verified. SQLite may then open the file.
 func (s *Staging) Write(p []byte) (complete bool, err error) {
 	if _, err := s.file.WriteAt(p, s.written); durable.IsFull(err) {
 		return false, covey.Errorf(covey.DiskFull, "%w", err)
@@ -215,6 +217,10 @@ func (s *Staging) Write(p []byte) (complete bool, err error) {
 	}
 	if s.written += int64(len(p)); s.written < s.size {
 		return false, nil
+	}
+	pages := pagesum.Reader{File: s.file, Size: s.size}
+	if err := pages.Verify(context.Background()); err != nil {
+		return false, unmarked(err)
 	}
 	// Close before SQLite opens the file; closing later would release SQLite's lock.
 	err = s.file.Close()

@@ -11,7 +11,9 @@ import (
 	"path/filepath"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/sqlitefile/pagesum"
 )
 
 // A Source takes snapshots of a database file that SQLite has open exclusively in WAL mode. After a
@@ -21,7 +23,7 @@ type Source struct {
 	fs   durable.FS
 	path string
 
-	// file is opened for the first copy. Closing it would release SQLite's locks on the same file,
+	// file is opened on first use. Closing it would release SQLite's locks on the same file,
 	// so it stays open until SQLite has closed the database.
 	file durable.File
 	copy *FileCopy // the latest copy, or nil
@@ -31,21 +33,38 @@ type Source struct {
 func NewSource(fsys durable.FS, path string) *Source { return &Source{fs: fsys, path: path} }
 
 // Copy starts copying the database to the named file. It returns the copy and the database's size.
-// The caller must have just run a checkpoint, and no other copy may be in progress.
+// The caller must have just run a checkpoint, and no other copy may be in progress. The copy fails at
+// the first damaged page.
 func (s *Source) Copy(name string) (*FileCopy, int64, error) {
+	pages, err := s.Pages()
+	if err != nil {
+		return nil, 0, err
+	}
+	s.copy, err = StartCopy(s.fs, pages, pages.Size, name)
+	return s.copy, pages.Size, err
+}
+
+// Pages returns a reader that verifies the database file. It is valid until the next checkpoint.
+func (s *Source) Pages() (pagesum.Reader, error) {
+	// An open file stays readable after it has been deleted, but would be gone after a restart.
+	if _, err := s.fs.Stat(s.path); errors.Is(err, fs.ErrNotExist) {
+		return pagesum.Reader{}, damage.Mark(fmt.Errorf("the database %s is missing", s.path))
+	}
 	if s.file == nil {
 		f, err := s.fs.Open(s.path, os.O_RDONLY, 0)
 		if err != nil {
-			return nil, 0, err
+			return pagesum.Reader{}, err
 		}
 		s.file = f
 	}
 	size, err := s.file.Size()
 	if err != nil {
-		return nil, 0, err
+		return pagesum.Reader{}, err
 	}
-	s.copy, err = StartCopy(s.fs, s.file, size, name)
-	return s.copy, size, err
+	if size == 0 {
+		return pagesum.Reader{}, damage.Mark(fmt.Errorf("the database %s is empty", s.path))
+	}
+	return pagesum.Reader{File: s.file, Size: size}, nil
 }
 
 // Copying reports whether the file is being read. While it is, SQLite must not checkpoint.

@@ -1,6 +1,11 @@
 // Package sqlitefile opens SQLite databases by path, on the operating system's file system or on
 // one that a test has registered with SQLite (package sqlitedisk). The caller is responsible for
 // pragmas and schema.
+//
+// If a database has checksums (package pagesum), a wrapper around the VFS sets them on every write and
+// verifies them on every read, also in the write-ahead log. Only one connection may use that log at a
+// time. Other programs can read such a database, but any page that they write or checkpoint counts as
+// damaged. A database without checksums is written exactly as plain SQLite writes it.
 package sqlitefile
 
 import (
@@ -26,9 +31,6 @@ func Create(fsys durable.FS, path string) error {
 
 // Open opens an existing database. vfs names the SQLite VFS; empty means the operating system's.
 func Open(path, vfs string) (*sqlite.Conn, error) {
-	if vfs == "" {
-		return sqlite.OpenConn(path, sqlite.OpenReadWrite)
-	}
 	name, err := uri(path, vfs, url.Values{})
 	if err != nil {
 		return nil, err
@@ -52,9 +54,11 @@ func uri(path, vfs string, params url.Values) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if vfs != "" {
-		params.Set("vfs", vfs)
+	wrapper, err := wrapVFS(vfs)
+	if err != nil {
+		return "", err
 	}
+	params.Set("vfs", wrapper)
 	u := url.URL{Scheme: "file", Path: name, RawQuery: params.Encode()}
 	return u.String(), nil
 }

@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
 
 	"zombiezen.com/go/sqlite"
 	"zombiezen.com/go/sqlite/sqlitex"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/durable"
+	"github.com/covey-mail/covey/internal/sqlitefile/pagesum"
 )
 
 // A Vacuum replaces a database with a new file that holds only its current rows. Deleted rows
@@ -24,6 +27,9 @@ type Vacuum struct {
 	FS   durable.FS
 	Path string
 	VFS  string // as for Open
+
+	// AddChecksums gives the new file checksums even if the old one has none.
+	AddChecksums bool
 }
 
 // temp returns the name of the new file. After a crash, snapshot.Recover removes it like any copy.
@@ -42,17 +48,18 @@ func (v Vacuum) Copy(ctx context.Context) error {
 		return nil
 	case ctx.Err() != nil:
 		err = ctx.Err()
-	case durable.IsFull(err) || sqlite.ErrCode(err).ToPrimary() == sqlite.ResultFull:
-		err = covey.Errorf(covey.DiskFull, "%w", err)
 	}
-	return errors.Join(err, v.Discard())
+	return errors.Join(Classify(classifyFull(err)), v.Discard())
+}
+
+func classifyFull(err error) error {
+	if durable.IsFull(err) || sqlite.ErrCode(err).ToPrimary() == sqlite.ResultFull {
+		return covey.Errorf(covey.DiskFull, "%w", err)
+	}
+	return err
 }
 
 func (v Vacuum) copy(ctx context.Context) error {
-	name, err := filepath.Abs(v.temp()) // SQLite would parse a name that starts with "file:"
-	if err != nil {
-		return err
-	}
 	if err := Create(v.FS, v.temp()); err != nil {
 		return err
 	}
@@ -61,8 +68,7 @@ func (v Vacuum) copy(ctx context.Context) error {
 		return err
 	}
 	from.SetInterrupt(ctx.Done())
-	err = sqlitex.ExecuteTransient(from, "VACUUM INTO ?", &sqlitex.ExecOptions{Args: []any{name}})
-	if err := errors.Join(err, from.Close()); err != nil {
+	if err := errors.Join(v.copyRows(from), from.Close()); err != nil {
 		return err
 	}
 	// Switching to WAL mode writes to the file, so do it while a full disk is still harmless.
@@ -82,7 +88,40 @@ func (v Vacuum) copy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	return errors.Join(f.Sync(), verifyNewFile(ctx, f), f.Close())
+}
+
+func (v Vacuum) copyRows(from *sqlite.Conn) error {
+	checksummed, err := Checksummed(from)
+	if err != nil {
+		return err
+	}
+	reserved := 0
+	if checksummed || v.AddChecksums {
+		reserved = pagesum.Reserved
+	}
+	name, err := uri(v.temp(), v.VFS, url.Values{reserveParam: {strconv.Itoa(reserved)}})
+	if err != nil {
+		return err
+	}
+	// Otherwise a page that is freed again during the copy is never written, and has no checksum.
+	if err := sqlitex.ExecuteTransient(from, "PRAGMA secure_delete = ON", nil); err != nil {
+		return err
+	}
+	return sqlitex.ExecuteTransient(from, "VACUUM INTO ?", &sqlitex.ExecOptions{Args: []any{name}})
+}
+
+// verifyNewFile keeps a bad copy from replacing a sound database.
+func verifyNewFile(ctx context.Context, f durable.File) error {
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	pages := pagesum.Reader{File: f, Size: size}
+	if err := pages.Verify(ctx); err != nil {
+		return fmt.Errorf("verify the new file: %v", err) // not wrapped: the database itself is not damaged
+	}
+	return nil
 }
 
 // Discard removes the new file, if there is one.
@@ -110,11 +149,8 @@ func (v Vacuum) Replace() error {
 	if err == nil {
 		err = v.FS.Rename(v.temp(), v.Path)
 	}
-	if durable.IsFull(err) {
-		err = covey.Errorf(covey.DiskFull, "%w", err)
-	}
 	if err != nil {
-		return errors.Join(err, v.Discard())
+		return errors.Join(classifyFull(err), v.Discard())
 	}
 	if err := v.FS.SyncDir(dir); err != nil {
 		return fmt.Errorf("sync %s: %v", dir, err) // not wrapped: it must not count as a full disk

@@ -48,6 +48,46 @@ func (l Local) Check(ctx context.Context, id covey.ShardID) ([]error, error) {
 	return found, err
 }
 
+// Verify reads every page and pack of a shard's database in place; see inspect.Database.
+func (l Local) Verify(ctx context.Context, id covey.ShardID) error {
+	db, err := l.database(id)
+	if err != nil {
+		return err
+	}
+	err = db.Verify(ctx)
+	l.recoverIfFull(ctx, id, err)
+	return err
+}
+
+// AddChecksums rewrites a shard's database with page checksums; see inspect.Database.
+func (l Local) AddChecksums(ctx context.Context, id covey.ShardID) error {
+	db, err := l.database(id)
+	if err != nil {
+		return err
+	}
+	err = db.AddChecksums(ctx)
+	l.recoverIfFull(ctx, id, err)
+	return err
+}
+
+// Checksummed reports whether a shard's database has page checksums.
+func (l Local) Checksummed(id covey.ShardID) (bool, error) {
+	db, err := l.database(id)
+	if err != nil {
+		return false, err
+	}
+	return inspect.Checksummed(db)
+}
+
+// Size returns the bytes in a shard's database and its write-ahead log.
+func (l Local) Size(id covey.ShardID) (int64, error) {
+	db, err := l.database(id)
+	if err != nil {
+		return 0, err
+	}
+	return inspect.Size(db)
+}
+
 // recoverIfFull handles the error of a copy. If its checkpoint failed, the state rejects reads until
 // the Raft host recovers it, which the host does when its own checkpoint fails.
 func (l Local) recoverIfFull(ctx context.Context, id covey.ShardID, err error) {

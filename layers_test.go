@@ -136,6 +136,7 @@ var layers = map[string]int{
 	"node/internal/mailrules":         12,
 	"node/internal/mailremoval":       13,
 	"internal/service/mailquery":      6,
+	"node/internal/upkeep":            12,
 	"node/internal/tracing":           12,
 	"node/internal/domainremoval":     13,
 	"node/internal/holds":             13,

@@ -35,6 +35,7 @@ func (n *Node) startAdmin(context.Context) error {
 		RecheckSessions: n.servers.recheck,
 		Meetings:        n.memory.meetings,
 		Searches:        n.servers.searches,
+		Upkeep:          e.upkeep,
 		SearchMemory:    n.memory.requests,
 
 		Stats: n.charts, Settings: n.cfg.Host(), OutboundRecipients: n.cfg.Limits.OutboundRecipients, SendUsage: n.sendLimits.Usage,

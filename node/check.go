@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/packing"
+	"github.com/covey-mail/covey/node/internal/upkeep"
 	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
@@ -53,6 +54,7 @@ func (c *checker) databases(f *folder.Folder, log *seglog.Log) {
 			c.problem("directory", err)
 		} else {
 			c.checkLogContinuity("directory", st, log.Group(covey.DirectoryShard))
+			c.problem("directory", directory.Inspector{State: st}.Verify(c.ctx))
 			c.problems("directory", st.Check(c.ctx))
 			c.problem("directory", st.Close())
 		}
@@ -68,9 +70,19 @@ func (c *checker) databases(f *folder.Folder, log *seglog.Log) {
 			continue
 		}
 		c.checkLogContinuity(name, st, log.Group(id))
+		c.problem(name, verifyShard(c.ctx, st))
 		c.shard(id, st, log)
 		c.problem(name, st.Close())
 	}
+}
+
+// verifyShard reads every page and pack, including the pages that no query reads.
+func verifyShard(ctx context.Context, st storage.State) error {
+	db, err := storage.Inspect(st)
+	if err != nil {
+		return err
+	}
+	return db.Verify(ctx)
 }
 
 // present reports whether a database file exists. A missing file is recorded as a problem unless
@@ -99,7 +111,7 @@ func (c *checker) checkLogContinuity(name string, st interface{ Applied() uint64
 // check is Check for a running node. It verifies only the parts of the log that message bodies and
 // groups still refer to; older records need an offline check.
 func (n *Node) check(ctx context.Context) admin.CheckResult {
-	c := checker{ctx: ctx, repair: n.engine.scrubber.Suspect, checkCopy: n.engine.databases.Check, log: n.log}
+	c := checker{ctx: ctx, repair: n.engine.scrubber.Suspect, checkCopy: n.engine.upkeep.Check, upkeep: n.engine.upkeep, log: n.log}
 	c.database("directory", covey.DirectoryShard, n.engine.state.Check)
 	for id := covey.ShardID(1); id <= n.engine.directory.Shards(); id++ {
 		if st, ok := n.engine.replicas.Get(id); ok {
@@ -117,27 +129,29 @@ type checker struct {
 	res    admin.CheckResult
 	repair func(covey.ShardID, covey.BodyID) // schedules the repair of a message body; nil when offline
 
-	checkCopy func(context.Context, covey.ShardID) ([]error, error) // nil when offline, like log
+	checkCopy func(context.Context, covey.ShardID) ([]error, error) // nil when offline, like the fields below
+	upkeep    *upkeep.Service
 	log       *slog.Logger
 }
 
 // database checks a database. On a running node it checks a copy if that fits, because inPlace
 // blocks the shard.
 func (c *checker) database(name string, id covey.ShardID, inPlace func(context.Context) []error) {
-	if c.checkCopy != nil {
-		found, err := c.checkCopy(c.ctx, id)
-		if errors.Is(err, covey.InUse) {
-			c.incomplete(name + ": the database was not checked, because heavy writes, snapshots or erasure kept interrupting its copy: retry when it is quieter")
-			return
-		}
-		if !errors.Is(err, covey.DiskFull) {
-			c.problems(name, append(found, err))
-			return
-		}
+	if c.checkCopy == nil {
+		c.problems(name, inPlace(c.ctx))
+		return
+	}
+	found, err := c.checkCopy(c.ctx, id)
+	if errors.Is(err, covey.DiskFull) {
 		c.log.Warn("no disk space for a copy: the shard pauses while it is checked", "shard", uint32(id), "err", err)
 		c.res.Warnings = append(c.res.Warnings, name+": not enough disk space for a copy of the database, so it was paused while it was checked")
+		found, err = c.upkeep.CheckInPlace(c.ctx, id, inPlace)
 	}
-	c.problems(name, inPlace(c.ctx))
+	if errors.Is(err, covey.InUse) {
+		c.incomplete(name + ": the database was not checked, because heavy writes, snapshots or erasure kept interrupting its copy: retry when it is quieter")
+		return
+	}
+	c.problems(name, append(found, err))
 }
 
 func (c *checker) shard(id covey.ShardID, st storage.State, log *seglog.Log) {

@@ -17,7 +17,7 @@ func (n *Node) compactionTarget() compaction.Local {
 	return compaction.Local{
 		Directory: e.directory, Shards: e.replicas.Copy, CatchUp: e.host.ReadIndex,
 		Pack: n.packing.PackNow, Compact: e.compactor.Compact, CheckSpace: n.checkEraseSpace, EraseFiles: n.eraseFiles,
-		Installs: e.replicas.Installs, Unfinished: n.loadErasure(), Save: n.saveErasure,
+		Installs: e.replicas.Installs, Unfinished: n.loadErasure(), Save: n.saveErasure, AddChecksums: e.upkeep.Converter.ConvertNow,
 	}
 }
 

@@ -197,7 +197,7 @@ type LimitsConfig struct {
 	CompactEvery    Duration `toml:"compact_every"`     // How often the log is checked for segments to compact or compress.
 	CompressAfter   Duration `toml:"compress_after"`    // How old a full log segment must be before it is compressed, if the cluster has compression on.
 	PackAfter       Duration `toml:"pack_after"`        // How old a message must be before its metadata is packed with that of others in its folder. Also the longest time between searches for such messages. 0 means the default.
-	ScrubEvery      Duration `toml:"scrub_every"`       // The period over which every message is read once and verified against its checksum.
+	ScrubEvery      Duration `toml:"scrub_every"`       // The period over which every message and database is read once and verified.
 	SegmentSize     int64    `toml:"segment_size"`      // Size of a log segment, from 1 MiB to 1 GiB.
 	LogKeep         int64    `toml:"log_keep"`          // Log retained per shard for replicas that are behind. A replica that is further behind receives a snapshot.
 

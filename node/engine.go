@@ -27,6 +27,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/lineage"
 	"github.com/covey-mail/covey/node/internal/quotawarn"
 	"github.com/covey-mail/covey/node/internal/repair"
+	"github.com/covey-mail/covey/node/internal/upkeep"
 	"github.com/covey-mail/covey/node/quota"
 	"github.com/covey-mail/covey/node/route"
 	"github.com/covey-mail/covey/replica"
@@ -51,6 +52,7 @@ type engine struct {
 	junk        *junk.Service
 	scrubber    *storage.Scrubber  // verifies the message bodies in log
 	compactor   *storage.Compactor // nil until the services have started
+	upkeep      *upkeep.Service    // checks the databases, and adds checksums to them
 	quota       *quota.Board
 	warner      *quotawarn.Service
 	spam        *spam.Service
@@ -86,7 +88,7 @@ func (n *Node) openEngine(context.Context) (err error) {
 		// n.member is set.
 		Led:             func(l replica.Leadership) { n.member.Led(l) },
 		Unknown:         func(covey.ShardID, covey.NodeID) { n.member.LookSoon() },
-		Yield:           func(id covey.ShardID) bool { return n.member.Yields(id) },
+		Yield:           func(id covey.ShardID) bool { return n.member.Yields(id) || e.upkeep.Converter.Claimed(id) },
 		Hold:            n.holdEntries,
 		Partner:         n.partner,
 		FetchRate:       n.fetchRate,
@@ -112,10 +114,11 @@ func (n *Node) openEngine(context.Context) (err error) {
 	if err := n.groupsRewritten(); err != nil {
 		return err
 	}
+	e.upkeep = n.newUpkeep()
 	n.member = cluster.NewMember(cluster.MemberConfig{
 		Folder: n.dataDir, Links: n.links, Host: e.host, Replicas: e.replicas, Directory: e.directory, State: e.state, Table: n.table,
 		Hostname: n.cfg.Node.Hostname, Quota: e.quota, Load: n.load, Stopped: e.stopped, LeaderChanged: n.leaderChanged, Logger: n.cfg.Logger, Metrics: n.metrics,
-		Finalize: n.cfg.Cluster.Finalize,
+		Finalize: n.cfg.Cluster.Finalize, Converting: e.upkeep.Converter.ClaimedBy,
 	})
 	err = n.links.Lineage().RecordStart(lineage.Engine{Log: e.log, Host: e.host, Directory: e.directory, Stamp: n.member.Stamp})
 	if err != nil {

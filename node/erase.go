@@ -65,6 +65,11 @@ func (n *Node) vacuumSpace(db erasable) (int64, error) {
 // rewrites each database. It reports its progress in databases. For each file that may still hold
 // such content, it returns a sentence that tells the operator what to do.
 func (n *Node) eraseFiles(ctx context.Context, progress func(done, total int)) (skipped []string, err error) {
+	resume, err := n.engine.upkeep.Converter.Pause(ctx) // its copy of a database would count as unerased
+	if err != nil {
+		return nil, err
+	}
+	defer resume()
 	if err := n.engine.mailboxes.RemoveIndexes(ctx); err != nil {
 		return nil, fmt.Errorf("remove the search indexes: %w", err)
 	}

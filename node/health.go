@@ -116,6 +116,9 @@ func (n *Node) readyErr() error {
 	if !n.ready.Load() {
 		return covey.Errorf(covey.Unavailable, "starting or stopping")
 	}
+	if err := n.engine.upkeep.Converter.Ready(); err != nil {
+		return err
+	}
 	return n.member.Fit()
 }
 

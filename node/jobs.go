@@ -113,6 +113,8 @@ func (n *Node) jobsAt(s stage) []jobSpec {
 			{"uidvalidity-renewal", shardLeaders, loop("when the directory changes", n.runRenewal)},
 			{"moved-replicas", directoryLeader, loop("every 1s", n.trackMoves)},
 			{"packing", everyNode, loop("every 1s, and each shard every 1m or less often", n.packing.Run)},
+			{"database-checks", everyNode, loop("[limits] scrub_every", e.upkeep.RunChecks)},
+			{"page-checksums", everyNode, loop("every 1s", e.upkeep.Converter.Run)},
 			{"node-replacement", everyNode.onlyIf(c.Node.StableName), loop("every 1s", n.runReplacer)},
 		}
 	}

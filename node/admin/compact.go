@@ -60,8 +60,8 @@ type NodeCompaction struct {
 	Started  time.Time    `json:"started,omitzero"`
 	Finished time.Time    `json:"finished,omitzero"`
 
-	// The progress of a running job. The steps are "catch up", "pack", "compact", "erase", "compress" and
-	// "erase files". The last counts files, the three before it count segments, and "pack" counts shards.
+	// The progress of a running job. The steps are "catch up", "pack", "compact", "erase", "compress",
+	// "checksums" and "erase files". The last two count files, the three before them count segments, and "pack" counts shards.
 	Step  string `json:"step,omitempty"`
 	Done  int    `json:"done,omitempty"`
 	Total int    `json:"total,omitempty"`
@@ -99,6 +99,8 @@ func (n NodeCompaction) Summary() string {
 		step = "rewriting the log"
 	case "compress":
 		step = "compressing the log"
+	case "checksums":
+		step, unit = "adding checksums to the databases", "file"
 	case "erase files":
 		step, unit = "rewriting the databases", "file"
 	}

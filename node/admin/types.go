@@ -430,6 +430,9 @@ type Peer struct {
 	Disk *DiskUsage `json:"disk,omitempty"` // nil if it did not respond or runs an older release
 
 	Packing *Packing `json:"packing,omitempty"` // nil if it has no such work, or did not respond
+
+	WithoutChecksums int    `json:"databases_without_checksums,omitempty"` // 0 also if it did not respond or runs an older release
+	ChecksumsDetail  string `json:"checksums_detail,omitempty"`            // what their conversion is doing or waiting for
 }
 
 // Replica is one member of a Raft group.

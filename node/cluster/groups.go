@@ -132,6 +132,9 @@ func (l ledGroups) ChangeMembers(ctx context.Context, id covey.ShardID, changes 
 }
 
 func (l ledGroups) TransferLeader(ctx context.Context, id covey.ShardID, to covey.NodeID) error {
+	if converting := l.n.cfg.Converting; converting != nil && converting(ctx, to, id) {
+		return covey.Errorf(covey.InUse, "node %s is adding checksums to shard %d", to, id)
+	}
 	// A node cannot campaign before it has applied its promotion, and a failed transfer blocks the
 	// group for an election timeout. Only in a switch does the transfer follow the promotion closely.
 	if l.n.directory.Standbys().Pair.Switching {

@@ -50,6 +50,9 @@ type MemberConfig struct {
 	// LeaderChanged is called when a shard's leader or term changes. Calls do not overlap.
 	LeaderChanged func(replica.Leadership)
 
+	// Converting reports whether another node is rewriting its database of a shard. It may be nil.
+	Converting func(context.Context, covey.NodeID, covey.ShardID) bool
+
 	Logger  *slog.Logger
 	Metrics *prometheus.Registry
 }

@@ -68,6 +68,7 @@ const (
 	MethodContents        = peer.FirstBulk + 14            // a step in comparing the contents of replicas; see node/internal/contents
 	MethodLockouts        = peer.FirstBulk + 15            // lists or lifts the blocks after failed logins; see node/internal/logins
 	MethodMailRemoval     = peer.FirstBulk + 16            // to a shard's leader: a step in finding or removing mail; see node/internal/mailremoval
+	MethodUpkeep          = peer.FirstBulk + 18            // to a replica: a step in checking or converting a database; see node/internal/upkeep
 )
 
 // Kinds of one-way peer messages.

@@ -49,6 +49,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/lifecycle"
 	"github.com/covey-mail/covey/node/internal/pickup"
 	"github.com/covey-mail/covey/node/internal/routes"
+	"github.com/covey-mail/covey/node/internal/upkeep"
 	"github.com/covey-mail/covey/node/keys"
 	"github.com/covey-mail/covey/node/maillog"
 	"github.com/covey-mail/covey/node/route"
@@ -94,6 +95,7 @@ type Config struct {
 	Compaction compaction.Local      // what covey compact works on
 	Packing    func() *admin.Packing // the progress of this node; optional
 	Databases  contents.Local        // what covey check --contents reads
+	Upkeep     *upkeep.Service       // may be nil
 
 	// Reopen resets the backoff for the domains, so that delivery is attempted even if their
 	// servers were unreachable a moment ago.

@@ -106,6 +106,9 @@ func (s *Server) addSharedServices(cfg Config) {
 		Peers:     s.peers,
 		Members:   func(ctx context.Context, id covey.ShardID) []covey.NodeID { return s.view.NodesOf(ctx, id) },
 	})
+	if cfg.Upkeep != nil {
+		cfg.Upkeep.Connect(s.peers, s.contents)
+	}
 	s.view = shardview.New(shardview.Config{
 		Self:      cfg.Folder.ID,
 		Links:     cfg.Links,
@@ -428,6 +431,7 @@ func (s *Server) addClusterServices(cfg Config) {
 		Load:         cfg.Load,
 		DiskUsage:    cfg.DiskUsage,
 		Packing:      cfg.Packing,
+		Upkeep:       cfg.Upkeep,
 		Full:         cfg.Full,
 		Listening:    cfg.Listening,
 		Ready:        cfg.Ready,

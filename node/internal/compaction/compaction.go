@@ -34,6 +34,9 @@ type Local struct {
 	// Pack converts and packs the shards; see packing.Service.PackNow.
 	Pack func(ctx context.Context, progress func(done, total int)) (skipped []string)
 
+	// AddChecksums converts the databases that have one voter; see upkeep.Converter.ConvertNow.
+	AddChecksums func(ctx context.Context, progress func(done, total int)) (skipped []string)
+
 	// CheckSpace returns an error if there is too little free space for EraseFiles, which removes
 	// purged content from the files other than the log.
 	CheckSpace func() error

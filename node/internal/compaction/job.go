@@ -177,6 +177,12 @@ func (r *runner) work(j *job) (result report, err error) {
 	if err != nil {
 		return result, err
 	}
+	// This follows the compaction, which may free the space for it.
+	notConverted := r.local.AddChecksums(j.ctx, func(done, total int) { r.progress(j, "checksums", done, total) })
+	if err := j.ctx.Err(); err != nil {
+		return result, err
+	}
+	out.Skipped = append(out.Skipped, notConverted...)
 	if j.erase {
 		skipped, err := r.local.EraseFiles(j.ctx, func(done, total int) { r.progress(j, "erase files", done, total) })
 		out.Skipped = append(out.Skipped, skipped...)

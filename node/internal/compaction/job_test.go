@@ -36,6 +36,7 @@ func newTestNode(t *testing.T, local Local) *testNode {
 	if local.Pack == nil {
 		local.Pack = func(context.Context, func(int, int)) []string { return nil }
 	}
+	local.AddChecksums = func(context.Context, func(int, int)) []string { return nil }
 	local.Installs = func() uint64 { return n.installs }
 	local.Save = func(e Erasure) error {
 		n.saved = e

@@ -46,21 +46,36 @@ func (s *Service) Compare(ctx context.Context, _ admin.Empty) ([]admin.Compariso
 	return list, nil
 }
 
+// CompareShard is like Compare for one shard.
+func (s *Service) CompareShard(ctx context.Context, id covey.ShardID) (admin.Comparison, error) {
+	answers := s.collect(ctx, id)
+	if err := ctx.Err(); err != nil {
+		return admin.Comparison{}, err
+	}
+	c := judge(id, answers, nil)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	return c, s.updateMarks(ctx, []admin.Comparison{c})
+}
+
 // record updates the marks, even if ctx has ended. It only logs a failure, so that the operator still
 // gets the results.
 func (s *Service) record(ctx context.Context, list []admin.Comparison) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 	defer cancel()
-	err := textedit.Update(ctx, s.cfg.Directory, differing.Text, func(text string) (string, error) {
+	if err := s.updateMarks(ctx, list); err != nil {
+		s.cfg.Logger.Error("cannot record which replicas differ; run covey check --cluster --contents again", "err", err)
+	}
+}
+
+func (s *Service) updateMarks(ctx context.Context, list []admin.Comparison) error {
+	return textedit.Update(ctx, s.cfg.Directory, differing.Text, func(text string) (string, error) {
 		marks := differing.Parse(text)
 		for _, c := range list {
 			marks.Update(c)
 		}
 		return marks.String(), nil
 	})
-	if err != nil {
-		s.cfg.Logger.Error("cannot record which replicas differ; run covey check --cluster --contents again", "err", err)
-	}
 }
 
 // collect returns the digests of a shard's replicas. It waits as long as one is busy with another

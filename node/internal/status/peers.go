@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/membership"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/internal/peers"
+	"github.com/covey-mail/covey/node/internal/upkeep"
 )
 
 // describePeers describes the nodes of the cluster, and their failing jobs.
@@ -50,7 +51,9 @@ func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, repor
 		if m.State == directory.Active && s.cfg.Directory.Standbys().Has(m.ID) {
 			p.Role = "standby"
 		}
+		databases := health[m.ID].Upkeep
 		if m.ID == s.cfg.Self {
+			databases = s.cfg.Upkeep.Report()
 			jobs = append(jobs, jobFindings(p, s.failingJobs())...)
 			load := s.cfg.Load()
 			p.LacksJoin = s.cfg.Settings.LacksJoin
@@ -80,6 +83,9 @@ func (s *Service) describePeers(ctx context.Context, shards []admin.Shard, repor
 			p.Since = since
 		}
 		jobs = append(jobs, jobFindings(p, health[m.ID].FailingJobs)...)
+		jobs = append(jobs, upkeepFindings(p, databases)...)
+		p.WithoutChecksums = databases.WithoutChecksums
+		p.ChecksumsDetail = databases.ChecksumsDetail
 		p.Disk = usages[m.ID]
 		p.NotReady = health[m.ID].Reason
 		p.Unresponsive = p.State == membership.Alive.String() && reports[m.ID] == nil
@@ -106,8 +112,9 @@ type peerHealth struct {
 	LacksJoin   bool              `json:"lacks_join,omitempty"`
 	FailingJobs map[string]string `json:"failing_jobs,omitempty"`
 	Packing     *admin.Packing    `json:"packing,omitempty"`
+	Upkeep      upkeep.Report     `json:"upkeep,omitzero"`
 }
 
 func (s *Service) serveHealth(ctx context.Context, _ admin.Empty) (peerHealth, error) {
-	return peerHealth{Health: s.Health(ctx), LacksJoin: s.cfg.Settings.LacksJoin, FailingJobs: s.failingJobs(), Packing: s.cfg.Packing()}, nil
+	return peerHealth{Health: s.Health(ctx), LacksJoin: s.cfg.Settings.LacksJoin, FailingJobs: s.failingJobs(), Packing: s.cfg.Packing(), Upkeep: s.cfg.Upkeep.Report()}, nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/node/internal/shardview"
 	"github.com/covey-mail/covey/node/internal/topology"
+	"github.com/covey-mail/covey/node/internal/upkeep"
 	"github.com/covey-mail/covey/node/stats"
 	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/sqluser"
@@ -47,6 +48,7 @@ type Config struct {
 	Peers    *peers.Client
 	View     *shardview.Service
 	Topology *topology.Service
+	Upkeep   *upkeep.Service // may be nil
 
 	Load         func() membership.Load
 	DiskUsage    func() admin.DiskUsage

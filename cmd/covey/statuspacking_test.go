@@ -17,3 +17,11 @@ func TestPackingText(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestChecksumsText(t *testing.T) {
+	got := packingText([]admin.Peer{{Node: "a", WithoutChecksums: 2, ChecksumsDetail: "shard 1: adding them now"}})
+	want := "storage on a: 2 databases without checksums; shard 1: adding them now\n"
+	if got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -17,7 +17,8 @@ func (n *Node) compactionTarget() compaction.Local {
 	return compaction.Local{
 		Directory: e.directory, Shards: e.replicas.Copy, CatchUp: e.host.ReadIndex,
 		Pack: n.packing.PackNow, Compact: e.compactor.Compact, CheckSpace: n.checkEraseSpace, EraseFiles: n.eraseFiles,
-		Installs: e.replicas.Installs, Unfinished: n.loadErasure(), Save: n.saveErasure, AddChecksums: e.upkeep.Converter.ConvertNow,
+		Installs: e.replicas.Installs, Unfinished: n.loadErasure(), AddChecksums: e.upkeep.Converter.ConvertNow,
+		Save: func(e compaction.Erasure) error { return saveErasure(n.sys.FS, n.dataDir.Path(erasureName), e) },
 	}
 }
 
@@ -43,10 +44,9 @@ func (n *Node) loadErasure() (e compaction.Erasure) {
 	return e
 }
 
-func (n *Node) saveErasure(e compaction.Erasure) error {
-	path := n.dataDir.Path(erasureName)
+func saveErasure(fsys durable.FS, path string, e compaction.Erasure) error {
 	if e == (compaction.Erasure{}) {
-		if err := n.sys.FS.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		if err := fsys.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		return nil
@@ -55,5 +55,5 @@ func (n *Node) saveErasure(e compaction.Erasure) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(n.sys.FS, path, b, 0o600)
+	return durable.WriteFile(fsys, path, b, 0o600)
 }

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -71,6 +72,10 @@ func (h *Host) LimitNewGroups(inflight, apply int64) {
 }
 
 func (h *Host) add(id covey.ShardID, sm StateMachine, voters []covey.NodeID, term uint64) error {
+	return h.addWith(id, sm, func(g *group) error { return g.open(voters, term) })
+}
+
+func (h *Host) addWith(id covey.ShardID, sm StateMachine, open func(*group) error) error {
 	h.adding.Lock()
 	defer h.adding.Unlock()
 	if _, err := h.group(id); err == nil {
@@ -86,7 +91,7 @@ func (h *Host) add(id covey.ShardID, sm StateMachine, voters []covey.NodeID, ter
 		memberSince:  map[covey.NodeID]uint64{},
 		forward:      slices.Contains(h.cfg.Forward, id),
 	}
-	if err := g.open(voters, term); err != nil {
+	if err := open(g); err != nil {
 		return fmt.Errorf("add shard %d: %w", id, err)
 	}
 	if !h.events.put(groupAdded{g}) {
@@ -290,7 +295,7 @@ func Connected(log *seglog.Group, applied uint64, installed []byte) error {
 	case last < applied:
 		return covey.Errorf(covey.Corrupt, "the log ends at %d, but %d was applied: records are lost", last, applied)
 	case first > applied+1:
-		return covey.Errorf(covey.Corrupt, "the log begins at %d, but only %d was applied: the state is older than the log", first, applied)
+		return damage.Mark(fmt.Errorf("the log begins at %d, but only %d was applied: the state is older than the log, so its file is missing or outdated", first, applied))
 	case hs.GetCommit() > last:
 		return covey.Errorf(covey.Corrupt, "the log ends at %d, but %d was committed: records are lost", last, hs.GetCommit())
 	}

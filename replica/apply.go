@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
@@ -294,6 +295,9 @@ func (g *group) checkpoint() (err error) {
 	g.sinceCheckpoint.Store(0)
 	index, err := g.sm.Checkpoint()
 	if err != nil {
+		if damage.Is(err) { // no further command could be applied either
+			g.fail(err)
+		}
 		// Retry when this group's next checkpoint is due.
 		g.sinceCheckpoint.Add(1)
 		if errors.Is(err, covey.DiskFull) {
@@ -317,7 +321,11 @@ func (g *group) closeMachine() (err error) {
 	for len(g.snapshots) > 0 {
 		g.closeSnapshot(g.snapshots[0])
 	}
-	if err := g.sm.Close(); err != nil {
+	if g.sm == nil { // see AddStopped
+		return nil
+	}
+	// Damage was reported when it was found, and the log still has what a checkpoint could not store.
+	if err := g.sm.Close(); err != nil && !damage.Is(err) {
 		return fmt.Errorf("close shard %d: %w", g.id, err)
 	}
 	return nil

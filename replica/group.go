@@ -123,9 +123,7 @@ func (g *group) stopReason() error {
 // fail stops the group on this node. Waiting callers get an error and later ones are rejected.
 // Other groups are not affected.
 func (g *group) fail(err error) {
-	// Proposals in flight may be in the log and may be applied after a repair, but retrying them
-	// now would not help.
-	if !g.halt(err, covey.Internal) {
+	if !g.halt(err) {
 		return
 	}
 	g.h.metrics.stopped.Inc()
@@ -134,25 +132,25 @@ func (g *group) fail(err error) {
 }
 
 // halt marks the group as stopped, and reports whether it was still running. Callers whose
-// proposals may still be applied get an error of kind inFlightKind.
-func (g *group) halt(reason error, inFlightKind covey.Kind) bool {
+// proposals may still be applied get Unknown, because the other replicas can commit them.
+func (g *group) halt(reason error) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.err != nil {
 		return false
 	}
 	g.err = reason
-	g.failAllLocked(inFlightKind, reason)
+	g.failAllLocked(reason)
 	return true
 }
 
 // failAllLocked fails all waiting callers. Proposers get an error that does not wrap reason,
 // because reason's kind does not describe the outcome of their commands.
-func (g *group) failAllLocked(inFlightKind covey.Kind, reason error) {
+func (g *group) failAllLocked(reason error) {
 	for _, p := range g.waiting {
 		kind := covey.Unavailable
 		if p.stepped {
-			kind = inFlightKind
+			kind = covey.Unknown
 		}
 		g.finishLocked(p, nil, covey.Errorf(kind, "shard %d has stopped: %v", g.id, reason))
 	}
@@ -175,5 +173,5 @@ var errStopping = errors.New("the node is stopping")
 func (g *group) abandon() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.failAllLocked(covey.Unknown, errStopping)
+	g.failAllLocked(errStopping)
 }

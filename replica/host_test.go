@@ -367,7 +367,7 @@ func TestPoisonStopsOneGroup(t *testing.T) {
 		bad, good := &recorder{panicOn: "poison"}, &recorder{}
 		s := startSingle(t, durable.OS(), dir, Config{}, bad, good)
 		s.mustPropose(0, "fine")
-		wantKind(t, "poison", s.propose(0, "poison"), covey.Internal)
+		wantKind(t, "poison", s.propose(0, "poison"), covey.Unknown)
 		synctest.Wait()
 		wantKind(t, "after poison", s.propose(0, "more"), covey.Unavailable)
 		wantKind(t, "read after poison", s.host.ReadIndex(t.Context(), 0), covey.Unavailable)
@@ -500,7 +500,7 @@ func TestRecoverFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &recorder{full: true, recoverErr: errors.New("no file")}
 		s := startSingle(t, durable.OS(), t.TempDir(), Config{}, m)
-		wantKind(t, "propose", s.propose(0, "one"), covey.Internal)
+		wantKind(t, "propose", s.propose(0, "one"), covey.Unknown)
 		if fault := s.host.Status()[0].Fault; !errors.Is(fault, m.recoverErr) {
 			t.Errorf("fault %v, want %v", fault, m.recoverErr)
 		}

@@ -71,7 +71,6 @@ type proposalOptions struct {
 //     leader (ErrNotLeading), too much is pending, the disk is full, or the host is stopping.
 //   - Unknown: the command may still be applied. ctx ended, the leader was lost, a snapshot that
 //     may contain the command was installed, or its result was lost when the disk became full.
-//   - Internal: the group failed while the command was in flight.
 //   - NotFound: the group is not on this node.
 //   - TooBig: cmd is longer than MaxCommand.
 func (h *Host) Propose(ctx context.Context, id covey.ShardID, cmd []byte) (any, error) {

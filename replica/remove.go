@@ -68,7 +68,7 @@ func (r *removal) handle(l *loop) {
 		last = g.lastCommitted
 	}
 	g.removal = r
-	g.halt(covey.Errorf(covey.NotFound, "shard %d was removed from this node", g.id), covey.Unknown)
+	g.halt(covey.Errorf(covey.NotFound, "shard %d was removed from this node", g.id))
 	l.retire(g)
 	// The removal record replaces any pending hard state.
 	l.hard = slices.DeleteFunc(l.hard, func(h *group) bool { return h == g })

@@ -203,6 +203,8 @@ func replicaCell(sh mapShard, p admin.Peer) (c cell, lag int64) {
 	switch {
 	case p.State != "alive":
 		c.Class, c.Title = "down", "unavailable"
+	case r.Damaged:
+		c.Class, c.Title = "down", "damaged"
 	case r.Stopped:
 		c.Class, c.Title = "down", "stopped"
 	case slices.Contains(sh.Differ, p.Node):

@@ -33,6 +33,7 @@ func (n *Node) startAdmin(context.Context) error {
 	n.servers.searches = search.NewLimiter(0)
 	n.control = control.New(control.Config{
 		RecheckSessions: n.servers.recheck,
+		Repairs:         e.findings.Describe,
 		Meetings:        n.memory.meetings,
 		Searches:        n.servers.searches,
 		Upkeep:          e.upkeep,

@@ -45,7 +45,8 @@ type engine struct {
 	replicas    *cluster.Replicas
 	databases   contents.Local
 	findings    *repair.Ledger // the damage found in the databases
-	shards      *route.Shards  // routes requests to shards on any node
+	repairs     *repair.Service
+	shards      *route.Shards // routes requests to shards on any node
 	mailboxes   *mailbox.Service
 	collections *collection.Service
 	meetings    *meeting.Service
@@ -67,16 +68,19 @@ type engine struct {
 }
 
 // openEngine opens the log and the state machines, and starts the Raft host, which then owns them.
-func (n *Node) openEngine(context.Context) (err error) {
+func (n *Node) openEngine(ctx context.Context) (err error) {
 	e := &n.engine
 	e.stopped = make(chan struct{})
-	e.findings = repair.OpenLedger(n.dataDir, n.log)
 	sizes := n.memory.engineSizes(1)
 	e.log, err = seglog.Open(seglog.Config{
 		CacheBytes: sizes.logCache,
 		Dir:        n.dataDir.Path("log"), FS: n.sys.FS, SegmentSize: n.cfg.Limits.SegmentSize, Keep: n.cfg.Limits.LogKeep, Logger: n.cfg.Logger,
 	})
 	if err != nil {
+		return err
+	}
+	repairs := repairHost{n}
+	if err := repairs.startup().Drop(ctx, n.links, e.log); err != nil {
 		return err
 	}
 	sizes = n.memory.engineSizes(shardDivisor(n.storedShards(), n.dataDir.Self.Shards)) // until followShards runs
@@ -86,9 +90,11 @@ func (n *Node) openEngine(context.Context) (err error) {
 		Node: n.dataDir.ID, Log: e.log, Logger: n.cfg.Logger, Metrics: m, Transport: n.links.Raft(), Quiet: n.links.Quiet,
 		// These callbacks run only after the Raft host has started or received a message. By then
 		// n.member is set.
-		Led:             func(l replica.Leadership) { n.member.Led(l) },
-		Unknown:         func(covey.ShardID, covey.NodeID) { n.member.LookSoon() },
-		Yield:           func(id covey.ShardID) bool { return n.member.Yields(id) || e.upkeep.Converter.Claimed(id) },
+		Led:     func(l replica.Leadership) { n.member.Led(l) },
+		Unknown: func(covey.ShardID, covey.NodeID) { n.member.LookSoon() },
+		Yield: func(id covey.ShardID) bool {
+			return n.member.Yields(id) || e.upkeep.Converter.Claimed(id) || e.repairs.Unfit(id, n.dataDir.ID)
+		},
 		Hold:            n.holdEntries,
 		Partner:         n.partner,
 		FetchRate:       n.fetchRate,
@@ -106,6 +112,7 @@ func (n *Node) openEngine(context.Context) (err error) {
 		return err
 	}
 	if err := n.openDirectory(sizes); err != nil {
+		e.findings.Failed(covey.DirectoryShard, err)
 		return err
 	}
 	if err := n.openShards(sizes); err != nil {
@@ -114,11 +121,12 @@ func (n *Node) openEngine(context.Context) (err error) {
 	if err := n.groupsRewritten(); err != nil {
 		return err
 	}
+	e.repairs = repairs.newService()
 	e.upkeep = n.newUpkeep()
 	n.member = cluster.NewMember(cluster.MemberConfig{
 		Folder: n.dataDir, Links: n.links, Host: e.host, Replicas: e.replicas, Directory: e.directory, State: e.state, Table: n.table,
 		Hostname: n.cfg.Node.Hostname, Quota: e.quota, Load: n.load, Stopped: e.stopped, LeaderChanged: n.leaderChanged, Logger: n.cfg.Logger, Metrics: n.metrics,
-		Finalize: n.cfg.Cluster.Finalize, Converting: e.upkeep.Converter.ClaimedBy,
+		Finalize: n.cfg.Cluster.Finalize, Converting: e.upkeep.Converter.ClaimedBy, Unfit: e.repairs.Unfit, KeptOut: e.repairs.KeptOut,
 	})
 	err = n.links.Lineage().RecordStart(lineage.Engine{Log: e.log, Host: e.host, Directory: e.directory, Stamp: n.member.Stamp})
 	if err != nil {
@@ -140,6 +148,7 @@ func (n *Node) openDirectory(sizes engineSizes) (err error) {
 	if err != nil {
 		return err
 	}
+	directory.Inspector{State: e.state}.OnDamage(func(err error) { e.findings.Failed(covey.DirectoryShard, err) })
 	if err := e.host.Add(covey.DirectoryShard, e.state, n.dataDir.Founders()); err != nil {
 		return errors.Join(err, e.state.Close())
 	}
@@ -162,6 +171,7 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 	e.replicas = cluster.NewReplicas(cluster.ReplicasConfig{
 		Folder: n.dataDir, Log: e.log, Host: e.host, VFS: n.sys.VFS, Logger: n.log, Fits: fits,
 		CacheBytes: sizes.shardCache, Mailboxes: sizes.mailboxes, Arrived: e.arrived,
+		Damaged: e.findings.Failed, Unusable: repairHost{n}.unusable,
 		Changed: func(shard covey.ShardID, account covey.AccountID, box covey.MailboxID) {
 			if box == storage.LessonsChanged {
 				e.spam.Changed(shard, account)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/bytesize"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/inspect"
 	"github.com/covey-mail/covey/node/internal/packing"
 	"github.com/covey-mail/covey/storage"
@@ -113,8 +114,8 @@ func (n *Node) vacuum(ctx context.Context, db erasable) error {
 	return err
 }
 
-// unerasedCopies describes the copies of databases in the data directory. They are in use, or may
-// be the only copy of some mail, so they cannot be deleted automatically.
+// unerasedCopies deletes the databases that a repair has set aside, and describes the other copies in the
+// data directory. Those are in use, or may be the only copy of some mail.
 func (n *Node) unerasedCopies() (skipped []string, err error) {
 	current := make(map[string]bool)
 	for _, db := range n.erasables() {
@@ -132,6 +133,10 @@ func (n *Node) unerasedCopies() (skipped []string, err error) {
 			switch {
 			case strings.HasPrefix(name, "before-rejoin-"):
 				skipped = append(skipped, path+" holds this node's mail from before it rejoined the cluster; delete it when you no longer need it")
+			case isDatabase && strings.HasSuffix(name, damage.Suffix):
+				if err := errors.Join(n.sys.FS.Remove(path), n.sys.FS.SyncDir(dir)); err != nil {
+					return skipped, err
+				}
 			case isDatabase && !current[path]:
 				skipped = append(skipped, path+" is a copy of a database; erase again when no replica is being transferred, and delete the file if it is still there")
 			}

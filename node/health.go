@@ -116,6 +116,9 @@ func (n *Node) readyErr() error {
 	if !n.ready.Load() {
 		return covey.Errorf(covey.Unavailable, "starting or stopping")
 	}
+	if (repairHost{n}).unusable(covey.DirectoryShard) {
+		return covey.Errorf(covey.Unavailable, "the directory on this node is damaged; see covey status")
+	}
 	if err := n.engine.upkeep.Converter.Ready(); err != nil {
 		return err
 	}

@@ -101,6 +101,7 @@ func (n *Node) jobsAt(s stage) []jobSpec {
 		return []jobSpec{{"lmtp-addresses", everyNode.onlyIf(len(c.Listen.Socketmap) > 0), loop("every 10s", func(ctx context.Context) { n.lmtp.run(ctx, n) })}}
 	case afterMember:
 		return []jobSpec{
+			{"replica-repair", everyNode, loop("every 1s while a database is damaged", e.repairs.Run)},
 			{"standby-contact", everyNode, loop("every 1s", n.watchPartner)},
 			// cluster.Member runs these, because they stop before leadership is transferred.
 			{"replica-placement", shardLeaders, loop("every 1s", nil)},

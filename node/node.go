@@ -93,7 +93,7 @@ const drainTimeout = 15 * time.Second
 //  4. Open the peer port, so that nodes waiting for each other can make contact, and the metrics
 //     listeners and admin socket, so that probes and commands can tell what this node waits for.
 //  5. On a new node, form or join a cluster. All later steps require a cluster.
-//  6. Open the log, which is the source of truth.
+//  6. Open the log, which is the source of truth. Drop a damaged directory, if that is due.
 //  7. Open the state machines and replay the log entries that they lack. Compare this node's
 //     history with the others'; the main node of a pair waits for its standby to do that.
 //  8. Win the elections in Raft groups where this node is the only voter, and wait for the
@@ -127,7 +127,7 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	n.warnIfAboveCgroup()
 	n.metrics.MustRegister(n.memory.collectors()...)
 	for _, step := range []func(context.Context) error{
-		n.startup.announce("opening the data directory"), n.openDataDir, n.loadRecovery, n.checkNotRolledBack, n.openLinks, n.openStatusListeners,
+		n.startup.announce("opening the data directory"), n.openDataDir, n.loadRecovery, n.checkNotRolledBack, repairHost{n}.openLedger, n.openLinks, n.openStatusListeners,
 		n.startup.announce("looking for its cluster"), n.checkMembership, n.enterCluster,
 		n.startup.announce("waiting for the other survivors of a recovery"), n.awaitSurvivors,
 		n.startup.announce("opening the log and the databases"), n.openEngine,
@@ -138,6 +138,11 @@ func StartOn(ctx context.Context, cfg Config, sys System) (*Node, error) {
 	} {
 		if err := step(ctx); err != nil {
 			stopErr := n.halt(n.log.Debug) // log quietly, so that the error stands out
+			sys.directoryDamage = nil
+			if (repairHost{n}).canRetryStart(err) {
+				sys.directoryDamage = err
+				return StartOn(ctx, cfg, sys)
+			}
 			if errors.Is(stopErr, ErrRestart) {
 				return StartOn(ctx, cfg, sys)
 			}

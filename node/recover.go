@@ -23,7 +23,7 @@ import (
 // This file holds the startup steps that carry out a plan of package recovery.
 
 // ErrRestart is returned by Stop, after Failed, if the node must be started again to continue a
-// recovery from a lost majority.
+// recovery from a lost majority, or the repair of its directory.
 var ErrRestart = recovery.ErrRestart
 
 // loadRecovery reads what covey cluster recover and covey cluster renew-uidvalidity have left in the

@@ -48,6 +48,9 @@ type System struct {
 	// push replaces the connections to push services in this package's tests.
 	push http.RoundTripper
 
+	// directoryDamage is the error of the previous attempt to start, if this one is to repair the directory.
+	directoryDamage error
+
 	// Progress is called whenever a starting node begins another step, or has another reason to wait.
 	// The text is for display. It may be nil.
 	Progress func(step string)

@@ -182,6 +182,11 @@ func explainOutage(s admin.Status, o quorum.Outage) string {
 	for _, id := range o.Missing {
 		text += "; " + describeNodes(s, []string{id}) + " " + explainMissing(s, id)
 	}
+	for _, r := range s.Repairs {
+		if r.State != admin.RepairDone && slices.Contains(o.Shards, r.Shard) {
+			text += fmt.Sprintf("; the repair of %s on %s has not finished", describeShards([]core.ShardID{r.Shard}), describeNodes(s, []string{r.Node}))
+		}
+	}
 	if slices.ContainsFunc(s.Peers, func(p admin.Peer) bool { return p.Main && slices.Contains(o.Without, p.Node) }) {
 		text += "; in a pair only the standby can stop: name it, after `covey cluster switch` if need be"
 	}

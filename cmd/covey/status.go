@@ -212,6 +212,9 @@ func replicaList(g admin.Shard) string {
 		} else if r.Learner {
 			marks = append(marks, "learner")
 		}
+		if r.Damaged {
+			marks = append(marks, "damaged")
+		}
 		if r.Stopped {
 			marks = append(marks, "stopped")
 		}

@@ -87,6 +87,19 @@ groups:
         annotations:
           summary: 'The replicas of a shard differ'
           description: 'See "Replicas differ" in docs/guides/troubleshooting.md.'
+      - alert: CoveyDatabaseDamaged
+        expr: covey_databases_damaged > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A database on {{ $labels.instance }} is damaged, and has not been repaired yet'
+          description: 'Check covey status, and see docs/guides/damage.md.'
+      - alert: CoveyDatabaseRepaired
+        expr: covey_databases_repaired > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'A damaged database on {{ $labels.instance }} was repaired'
+          description: 'Check the disk and memory of that node.'
       - alert: CoveyReplicationBacklog
         expr: covey_replica_waiting_proposals > 1000 or covey_replica_apply_queue_entries > 10000
         for: 5m

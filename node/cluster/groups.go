@@ -123,6 +123,9 @@ func (l ledGroups) ChangeMembers(ctx context.Context, id covey.ShardID, changes 
 	}
 	list := make([]replica.MemberChange, len(changes))
 	for i, c := range changes {
+		if keptOut := l.n.cfg.KeptOut; keptOut != nil && keptOut(id, c.Node) {
+			return covey.Errorf(covey.InUse, "node %s has yet to drop its damaged replica of shard %d", c.Node, id)
+		}
 		list[i] = replica.MemberChange{Node: c.Node, Role: roles[c.Role]}
 	}
 	if err := l.n.host.ProbeVoters(ctx, id, list); err != nil {
@@ -132,6 +135,9 @@ func (l ledGroups) ChangeMembers(ctx context.Context, id covey.ShardID, changes 
 }
 
 func (l ledGroups) TransferLeader(ctx context.Context, id covey.ShardID, to covey.NodeID) error {
+	if l.unfit(id, to) {
+		return covey.Errorf(covey.Unavailable, "node %s has a damaged database", to)
+	}
 	if converting := l.n.cfg.Converting; converting != nil && converting(ctx, to, id) {
 		return covey.Errorf(covey.InUse, "node %s is adding checksums to shard %d", to, id)
 	}
@@ -145,6 +151,10 @@ func (l ledGroups) TransferLeader(ctx context.Context, id covey.ShardID, to cove
 		}
 	}
 	return l.n.host.TransferLeader(ctx, id, to)
+}
+
+func (l ledGroups) unfit(id covey.ShardID, node covey.NodeID) bool {
+	return l.n.cfg.Unfit != nil && l.n.cfg.Unfit(id, node)
 }
 
 // ShardMembers returns a shard's voters and learners, as confirmed by its leader.

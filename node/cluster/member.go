@@ -47,6 +47,10 @@ type MemberConfig struct {
 	Load    func() membership.Load // this node's load, for gossip
 	Stopped <-chan struct{}        // closed when Host has stopped
 
+	// Unfit reports whether a node must not be given the leadership of a shard, and KeptOut whether it must
+	// not be added to it. Both may be nil.
+	Unfit, KeptOut func(covey.ShardID, covey.NodeID) bool
+
 	// LeaderChanged is called when a shard's leader or term changes. Calls do not overlap.
 	LeaderChanged func(replica.Leadership)
 

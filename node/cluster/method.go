@@ -51,6 +51,7 @@ const (
 	MethodRoutes                                           // empty → the node's listeners and failing routes, as JSON
 	MethodReceivers                                        // empty → the node's smarthost and pauses of outbound mail, as JSON
 	MethodRuleCounts                                       // empty → how often each rule has matched on the node, as JSON
+	MethodDamage                                           // the caller's damaged replicas → what their leaders have decided; see node/internal/repair
 	MethodFetch           = peer.FirstBulk                 // a chunk of a snapshot
 	MethodPart            = peer.FirstBulk + 1             // partRequest → one storage chunk of a message
 	MethodQuota           = peer.FirstBulk + 2             // accounts over quota; see quota.Board.Serve
@@ -68,6 +69,7 @@ const (
 	MethodContents        = peer.FirstBulk + 14            // a step in comparing the contents of replicas; see node/internal/contents
 	MethodLockouts        = peer.FirstBulk + 15            // lists or lifts the blocks after failed logins; see node/internal/logins
 	MethodMailRemoval     = peer.FirstBulk + 16            // to a shard's leader: a step in finding or removing mail; see node/internal/mailremoval
+	MethodSound           = peer.FirstBulk + 17            // shard → empty, once the node has checked the pages and bodies of its replica
 	MethodUpkeep          = peer.FirstBulk + 18            // to a replica: a step in checking or converting a database; see node/internal/upkeep
 )
 

@@ -147,6 +147,9 @@ func (n *Member) checkReadiness(groups []replica.Status) (leaderless []covey.Sha
 	var voters []covey.NodeID
 	if g, ok := here[covey.DirectoryShard]; ok {
 		voters = g.Voters
+		if g.Fault != nil {
+			return nil, 0, covey.Errorf(covey.Unavailable, "the directory has stopped on this node, so it cannot verify logins or recipients: %v", g.Fault)
+		}
 	}
 	if reached := count(voters, n.links.Connected); reached <= len(voters)/2 {
 		if pair := n.directory.Standbys().Pair; pair.Standby == n.folder.ID && len(voters) == 1 {

@@ -28,6 +28,13 @@ type ReplicasConfig struct {
 	Fits    func(bytes int64) bool                          // reports whether there is disk space; see storage.Config.Fits
 	Logger  *slog.Logger
 
+	// Damaged is as in storage.Config. If it is set, Open adds a shard whose database is damaged as a
+	// stopped replica, and does not fail.
+	Damaged func(covey.ShardID, error)
+
+	// Unusable, if set, reports whether Reader should treat a replica as absent.
+	Unusable func(covey.ShardID) bool
+
 	// Cache sizes for each shard, as in storage.Config. 0 selects the default.
 	CacheBytes int64
 	Mailboxes  int
@@ -57,6 +64,11 @@ func (s *Replicas) config(id covey.ShardID) storage.Config {
 		CacheBytes: s.cfg.CacheBytes, Mailboxes: s.cfg.Mailboxes,
 		Changed:  func(account covey.AccountID, box covey.MailboxID) { s.cfg.Changed(id, account, box) },
 		Replaced: func() { s.installs.Add(1) },
+		Damaged: func(err error) {
+			if s.cfg.Damaged != nil {
+				s.cfg.Damaged(id, err)
+			}
+		},
 		Arrived: func(account covey.AccountID, uid covey.UID) {
 			if s.cfg.Arrived != nil {
 				s.cfg.Arrived(id, account, uid)
@@ -83,7 +95,7 @@ func (s *Replicas) Open() error {
 			}
 			continue
 		}
-		if err := s.open(id, s.cfg.Folder.Founders(), entries); err != nil {
+		if err := s.openOrStop(id, entries); err != nil {
 			return err
 		}
 	}
@@ -124,6 +136,14 @@ func (s *Replicas) TakeIn(id covey.ShardID) error { return s.open(id, nil, nil) 
 
 // drop removes a shard from this node. After an error it must be called again.
 func (s *Replicas) drop(ctx context.Context, id covey.ShardID) error {
+	if err := s.leave(ctx, id); err != nil {
+		return err
+	}
+	return s.removeState(id)
+}
+
+// leave removes a shard from the log, and closes its database.
+func (s *Replicas) leave(ctx context.Context, id covey.ShardID) error {
 	st, here := s.Get(id)
 	s.remove(id)
 	if err := s.cfg.Host.Remove(ctx, id); err != nil && !errors.Is(err, covey.NotFound) {
@@ -132,7 +152,7 @@ func (s *Replicas) drop(ctx context.Context, id covey.ShardID) error {
 		}
 		return err
 	}
-	return s.removeState(id)
+	return nil
 }
 
 // recreate recreates a lost shard, with an empty state and a new Raft group. Its log indexes and
@@ -184,7 +204,12 @@ func (s *Replicas) Get(id covey.ShardID) (storage.State, bool) {
 }
 
 // Reader is like Get, but returns a read-only view.
-func (s *Replicas) Reader(id covey.ShardID) (storage.Reader, bool) { return s.Get(id) }
+func (s *Replicas) Reader(id covey.ShardID) (storage.Reader, bool) {
+	if s.cfg.Unusable != nil && s.cfg.Unusable(id) {
+		return nil, false
+	}
+	return s.Get(id)
+}
 
 // Placers returns the shards whose bodies the compactor must track.
 func (s *Replicas) Placers() map[covey.ShardID]storage.Placer {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/fixedtext"
 )
 
@@ -23,7 +24,11 @@ func (n *Member) Elect(ctx context.Context) error {
 		// In a restore, another node may have a newer copy even if this node is the only voter.
 		waits := g.Restoring && len(n.directory.Nodes()) > 1
 		if len(g.Voters) == 1 && g.Voters[0] == n.folder.ID && !waits {
-			if err := n.awaitLeader(ctx, g.Group); err != nil {
+			err := n.awaitLeader(ctx, g.Group)
+			if damage.Is(err) && g.Group != covey.DirectoryShard {
+				continue // the other shards can be served
+			}
+			if err != nil {
 				return err
 			}
 		}

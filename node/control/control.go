@@ -142,6 +142,9 @@ type Config struct {
 
 	// RecheckSessions ends this node's sessions whose login has been revoked. It may be nil.
 	RecheckSessions func()
+
+	// Repairs describes the damage to this node's replica of a shard. It may be nil.
+	Repairs func(covey.ShardID) []admin.Repair
 }
 
 // An Operation is a method of a service, or a call of that method over the admin socket.

@@ -110,6 +110,7 @@ func (s *Server) addSharedServices(cfg Config) {
 		cfg.Upkeep.Connect(s.peers, s.contents)
 	}
 	s.view = shardview.New(shardview.Config{
+		Repairs:   cfg.Repairs,
 		Self:      cfg.Folder.ID,
 		Links:     cfg.Links,
 		Member:    cfg.Member,

@@ -54,6 +54,12 @@ func shardProblem(g admin.Shard) string {
 	switch state := ShardState(g); {
 	case state == "ok", state == "moving":
 		return ""
+	case g.Stopped != "" && g.Leader == "":
+		return "unavailable, with a stopped replica"
+	case state == "damaged":
+		return "with a damaged replica"
+	case state == "repairing":
+		return "being repaired"
 	case g.Stopped != "":
 		return "with a stopped replica"
 	case len(g.Differ) > 0:
@@ -83,6 +89,10 @@ func ShardState(g admin.Shard) string {
 		return "restoring on " + strings.Join(g.Restoring, ", ")
 	case g.Unverified:
 		return "unknown: the leader did not respond"
+	case hasRepair(g, admin.RepairDamaged):
+		return "damaged"
+	case hasRepair(g, admin.RepairCopying):
+		return "repairing"
 	case moveStalled(g):
 		return "degraded"
 	case moving(g):
@@ -91,6 +101,10 @@ func ShardState(g admin.Shard) string {
 		return "degraded"
 	}
 	return "ok"
+}
+
+func hasRepair(g admin.Shard, state string) bool {
+	return slices.ContainsFunc(g.Repairs, func(r admin.Repair) bool { return r.State == state })
 }
 
 // moveStalled reports whether a learner that should become a voter is not responding, which blocks

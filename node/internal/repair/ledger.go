@@ -128,9 +128,23 @@ func (l *Ledger) update(id covey.ShardID, change func(*entry)) {
 	l.entries.Store(&next)
 }
 
+// explain records why a repair waits.
+func (l *Ledger) explain(id covey.ShardID, reason string) {
+	l.update(id, func(e *entry) { e.waiting = reason })
+}
+
 // advance moves a repair to its next stage, and stores that.
 func (l *Ledger) advance(id covey.ShardID, to stage) error {
+	l.move(id, l.all()[id].Stage, to)
+	return l.save(l.file.stored.Peers)
+}
+
+// move changes the stage of a repair, unless a new finding has done so first.
+func (l *Ledger) move(id covey.ShardID, from, to stage) {
 	l.update(id, func(e *entry) {
+		if e.Stage != from {
+			return
+		}
 		e.Stage = to
 		e.waiting = ""
 		switch to {
@@ -140,7 +154,6 @@ func (l *Ledger) advance(id covey.ShardID, to stage) error {
 			e.Since = time.Now()
 		}
 	})
-	return l.save(l.file.stored.Peers)
 }
 
 // save stores the entries, and the addresses of the other nodes. Calls must not overlap.

@@ -5,6 +5,7 @@ package shardview
 import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/internal/peers"
 	"github.com/covey-mail/covey/node/route"
@@ -22,6 +23,9 @@ type Config struct {
 	Table     *route.Table
 
 	Peers *peers.Client
+
+	// Repairs describes the damage to this node's replica of a shard. It may be nil.
+	Repairs func(covey.ShardID) []admin.Repair
 }
 
 // A Service describes shards and members. It is safe for concurrent use.

@@ -29,6 +29,9 @@ func (s *Service) localShards() []admin.Shard {
 		if g.Fault != nil {
 			sh.Stopped = packing.WithRepair(g.Fault).Error()
 		}
+		if s.cfg.Repairs != nil {
+			sh.Repairs = s.cfg.Repairs(g.Group)
+		}
 		if len(g.Waiting) > 0 {
 			sh.Waiting = naming.Nodes(g.Waiting)
 		}
@@ -185,10 +188,11 @@ func (s *Service) KnownReplicas() []admin.Shard {
 	return shards
 }
 
-// addReplicaStates adds the states that only each replica can report: stopped, being restored,
+// addReplicaStates adds the states that only each replica can report: stopped, damaged, being restored,
 // changing voters, or waiting for other nodes.
 func addReplicaStates(sh *admin.Shard, views map[covey.NodeID]admin.Shard) {
 	var stopped, waiting, restoring []string
+	sh.Repairs = nil
 	for _, node := range slices.Sorted(maps.Keys(views)) {
 		view := views[node]
 		if view.Stopped != "" {
@@ -197,11 +201,15 @@ func addReplicaStates(sh *admin.Shard, views map[covey.NodeID]admin.Shard) {
 				sh.Replicas[i].Stopped = true
 			}
 		}
+		sh.Repairs = append(sh.Repairs, view.Repairs...)
 		waiting = append(waiting, view.Waiting...)
 		restoring = append(restoring, view.Restoring...)
 		if view.Changing && slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Node == node.String() }) {
 			sh.Changing = true
 		}
+	}
+	for i, p := range sh.Replicas {
+		sh.Replicas[i].Damaged = slices.ContainsFunc(sh.Repairs, func(r admin.Repair) bool { return r.Node == p.Node && r.State == admin.RepairDamaged })
 	}
 	slices.Sort(waiting)
 	sh.Stopped = strings.Join(stopped, "; ")

@@ -35,7 +35,7 @@ func countCopies(shards []admin.Shard, up map[string]bool, replicas int) *admin.
 			if p.Learner {
 				continue
 			}
-			keepsUp := !p.Silent && !p.Copying && !p.Stopped && p.Behind == nil
+			keepsUp := !p.Silent && !p.Copying && !p.Stopped && !p.Damaged && p.Behind == nil
 			current := keepsUp && !slices.Contains(sh.Differ, p.Node) && !slices.Contains(sh.Restoring, p.Node)
 			voters++
 			if current && up[p.Node] {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/node/admin"
@@ -51,4 +52,22 @@ func (s *Service) pairAdvice() string {
 		fix = "upgrade both nodes to this version, then " + fix
 	}
 	return fix + ", or add a third node, or accept one copy with `covey cluster set --replicas 1`"
+}
+
+// noteStoppedQuorum corrects the finding of explainShort if stopped replicas have cost a shard its quorum,
+// because waiting does not help then.
+func noteStoppedQuorum(f *admin.Finding, shards []admin.Shard) {
+	var ids []covey.ShardID
+	for _, sh := range shards {
+		voters := slices.DeleteFunc(slices.Clone(sh.Replicas), func(r admin.Replica) bool { return r.Learner })
+		running := slices.DeleteFunc(slices.Clone(voters), func(r admin.Replica) bool { return r.Stopped })
+		if len(voters) > 0 && len(running) <= len(voters)/2 {
+			ids = append(ids, sh.ID)
+		}
+	}
+	if len(ids) > 0 {
+		f.Status = admin.FindingProblem
+		f.Message = cluster.ShardList(ids) + ": unavailable, because too many replicas have stopped"
+		f.Fix = "see docs/guides/damage.md"
+	}
 }

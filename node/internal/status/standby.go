@@ -60,7 +60,7 @@ func describeStandby(id covey.NodeID, shards []admin.Shard, pair pairView) *admi
 		r := sh.Replicas[i]
 		sb.Lag += r.Lag
 		sb.Silent = sb.Silent || r.Silent
-		if r.Copying || r.Stopped || slices.Contains(sh.Differ, r.Node) || neverReplicated(sh, r) {
+		if r.Copying || r.Stopped || r.Damaged || slices.Contains(sh.Differ, r.Node) || neverReplicated(sh, r) {
 			sb.Incomplete++
 		}
 		if r.Behind != nil && (sb.BehindSince.IsZero() || r.Behind.Before(sb.BehindSince)) {

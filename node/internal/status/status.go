@@ -66,6 +66,7 @@ func (s *Service) status(ctx context.Context, size directorySize) admin.Status {
 	status.Migrating = s.migrating()
 	status.TimeZone = s.cfg.Directory.TimeZone()
 	status.CompressionAdvice = s.compressionAdvice()
+	addRepairs(&status)
 	s.addRecoveryStatus(&status)
 	status.OutboundHold = s.cfg.OutboundHold()
 	if status.OutboundHold != nil {

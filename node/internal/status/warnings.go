@@ -49,6 +49,7 @@ func (s *Service) addWarnings(status *admin.Status, pair pairView) {
 	status.Redundancy = s.redundancy(status.Shards, pair)
 	if status.Redundancy != nil && len(status.Redundancy.Short) > 0 && !status.Redundancy.Pair {
 		f := s.explainShort(status.Redundancy)
+		noteStoppedQuorum(&f, status.Shards)
 		addProblem(status, f)
 	}
 	status.EarlyPurge = retention.RecentEarlyPurge(s.cfg.Directory, time.Now())

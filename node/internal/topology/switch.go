@@ -157,7 +157,8 @@ func checkLeaders(shards []admin.Shard) error {
 				"the replicas of shard %d differ, so users would see other mail after a switch; see \"Replicas differ\" in docs/guides/troubleshooting.md",
 				sh.ID)
 		}
-		if sh.Leader == "" || sh.Unverified || sh.Stopped != "" {
+		standbyDamaged := slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Damaged && r.Node != sh.Leader })
+		if sh.Leader == "" || sh.Unverified || sh.Stopped != "" || standbyDamaged {
 			down = append(down, sh.ID)
 		}
 	}

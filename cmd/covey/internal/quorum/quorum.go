@@ -83,7 +83,7 @@ func Verified(sh admin.Shard) bool { return sh.Leader != "" && !sh.Unverified }
 // current reports whether a replica can take part in a quorum now.
 func (v View) current(sh admin.Shard, r admin.Replica) bool {
 	keepsUp := !r.Silent && !r.Copying && r.Behind == nil
-	faulty := r.Stopped || slices.Contains(sh.Differ, r.Node) || slices.Contains(sh.Restoring, r.Node)
+	faulty := r.Stopped || r.Damaged || slices.Contains(sh.Differ, r.Node) || slices.Contains(sh.Restoring, r.Node)
 	return Verified(sh) && keepsUp && !faulty && v.caughtUp(sh, r) && v.usable(r.Node)
 }
 

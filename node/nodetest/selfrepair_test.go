@@ -1,0 +1,288 @@
+package nodetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/testenv/simtime"
+	"github.com/covey-mail/covey/node"
+	"github.com/covey-mail/covey/node/admin"
+)
+
+func onThreeNodes(t *testing.T, test func(t *testing.T, r repairRig)) {
+	takesLongOrRaces(t)
+	simtime.Test(t, func(t *testing.T) { test(t, newRepairRig(t, Started(t, 3, Options{Shards: 1}))) })
+}
+
+func TestSelfRepairOncePerDay(t *testing.T) {
+	onThreeNodes(t, func(t *testing.T, r repairRig) {
+		victim, other := r.nodes[1], r.nodes[0]
+		victim.Stop()
+		noError(t, os.Remove(r.file(victim, 1)))
+		victim.Start()
+		r.wantRepaired(victim)
+		wantMention(t, "another node's warnings", other.Status().Warnings, "was repaired", victim.Name(), "missing or outdated")
+		if got := metric(t, victim, "covey_databases_repaired"); got != 1 {
+			t.Errorf("got %v repaired databases, want 1", got)
+		}
+
+		aside := r.file(victim, 1) + ".damaged"
+		_, err := os.Stat(aside)
+		noError(t, err)
+		compact(t, other, admin.CompactRequest{Erase: true})
+		if _, err := os.Stat(aside); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("the erasure has left %s: %v", aside, err)
+		}
+
+		MustRun(t, other, ops.UserAdd, admin.UserRequest{Address: "limited@example.org", Hash: new(saltedHash("secret")), Quota: new(int64(1 << 30))})
+		r.breakShard(victim, 1)
+		r.await(victim, admin.RepairDamaged, "replace the disk")
+		wantMention(t, "another node's problems", other.Status().Problems, "replace the disk", "compaction is suspended")
+		if got := metric(t, victim, "covey_databases_damaged"); got != 1 {
+			t.Errorf("got %v damaged databases, want 1", got)
+		}
+		r.WaitFor("the node accepts mail without its replica", func() bool { return victim.Send("limited@example.org", "quota") == nil })
+	})
+}
+
+func TestSelfRepairOfDirectory(t *testing.T) {
+	onThreeNodes(t, func(t *testing.T, r repairRig) {
+		founder, running := r.nodes[0], r.nodes[1] // the founder has no join addresses
+		r.breakShard(founder, covey.DirectoryShard)
+		r.wantRepaired(founder)
+
+		MustRun(t, running, ops.NodeCheck, admin.Empty{}) // leaves nothing for the next checkpoint to write over the damage
+		for page := range int64(20) {
+			r.overwrite(running, covey.DirectoryShard, page+2)
+		}
+		r.find(running)
+		r.wantRepaired(running)
+
+		founder.Stop()
+		r.overwrite(founder, covey.DirectoryShard, 1)
+		wantMention(t, "the second start with damage", founder.TryStart(t.Context()), "replace the disk")
+	})
+}
+
+func TestSelfRepairWaitsForAllVoters(t *testing.T) {
+	onThreeNodes(t, func(t *testing.T, r repairRig) {
+		victim, down := r.nodes[0], r.nodes[1]
+		r.breakPacks(victim)
+		down.Stop()
+		r.find(victim)
+		r.await(victim, admin.RepairDamaged, "waits for the replica on node "+down.Name())
+		r.WaitFor("the damaged replica completes the quorum", func() bool { return victim.Send(Users()[1], "meanwhile") == nil })
+		victim.Kill()
+		victim.Start()
+		r.await(victim, admin.RepairDamaged, down.Name())
+		r.wantKept(victim)
+		down.Start()
+		r.wantRepaired(victim)
+	})
+}
+
+func TestSelfRepairFindsDormantDamageElsewhere(t *testing.T) {
+	onThreeNodes(t, func(t *testing.T, r repairRig) {
+		first, second, sound := r.nodes[0], r.nodes[1], r.nodes[2]
+		r.breakPacks(second)
+		r.breakPacks(first)
+		r.find(first)
+		r.await(first, admin.RepairDamaged, "damaged too")
+		r.await(second, admin.RepairDamaged, "damaged too")
+		r.wantKept(first)
+		r.wantKept(second)
+		r.box.wantUnchanged(t, sound)
+
+		// What the manual advises.
+		fresh := r.Node()
+		fresh.Start()
+		r.WaitFor("the node is replaced", func() bool {
+			m, err := Run(t.Context(), sound, ops.NodeReplace, admin.NodeRequest{Node: first.Name(), By: fresh.Name()})
+			return err == nil && m.Done
+		})
+		first.Kill()
+		r.wantRepaired(second)
+	})
+}
+
+func TestSelfRepairLosesSecondNode(t *testing.T) {
+	for _, step := range []string{"removing replica from this node", "set a damaged database aside"} {
+		t.Run(step, func(t *testing.T) {
+			onThreeNodes(t, func(t *testing.T, r repairRig) {
+				victim := r.nodes[0]
+				victim.Stop()
+				lost, others := leaderOf(t, &Cluster{t: t, nodes: r.nodes[1:]}, r.box.user)
+				whenLogged(victim, step, func() { r.Unplug(lost) })
+				r.breakShard(victim, 1)
+				r.await(victim, admin.RepairCopying, "")
+				lost.Kill()
+
+				survivors := []*Node{victim, others[0]}
+				var plan admin.RecoverPlan
+				r.WaitFor("a recovery is possible", func() bool {
+					var err error
+					plan, err = Run(t.Context(), victim, ops.ClusterRecover, admin.RecoverRequest{Force: true})
+					return err == nil
+				})
+				MustRun(t, victim, ops.ClusterRecover, admin.RecoverRequest{Force: true, Survivors: plan.Survivors})
+				for _, n := range survivors {
+					if err := awaitFailure(n); !errors.Is(err, node.ErrRestart) {
+						t.Fatal(err)
+					}
+				}
+				noError(t, errors.Join(startTogether(t, survivors...)...))
+				r.box.wantUnchanged(t, others[0])
+			})
+		})
+	}
+}
+
+// The power fails after each number of disk operations since the damage was found.
+func TestSelfRepairWithPowerCuts(t *testing.T) {
+	takesLong(t)
+	const maxOperations = 130
+	stride := 37
+	if *nightly {
+		stride = 1
+	}
+	for _, id := range []covey.ShardID{covey.DirectoryShard, 1} {
+		for after := stride / 2; after < maxOperations; after += stride {
+			t.Run(fmt.Sprintf("shard %d after %d", id, after), func(t *testing.T) {
+				simtime.Test(t, func(t *testing.T) { cutPowerInRepair(t, id, after) })
+			})
+		}
+	}
+}
+
+func cutPowerInRepair(t *testing.T, id covey.ShardID, after int) {
+	c := Started(t, 3, Options{Shards: 1, PowerCuts: true})
+	victim := c.nodes[0]
+	r := repairRig{Cluster: c, t: t, box: newFullInbox(t, victim)}
+	victim.Stop()
+	r.overwrite(victim, id, 1)
+	whenLogged(victim, "a database is damaged", func() { victim.disk.StopAfter(after) })
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second) // simulated time
+	defer cancel()
+	if victim.TryStart(ctx) == nil {
+		<-ctx.Done()
+	}
+	t.Logf("dropped: %v, repaired: %v", victim.Logged("set a damaged database aside"), victim.Logged("repaired a damaged database"))
+	victim.CutPower(uint64(after))
+	victim.Start()
+	r.wantRepaired(victim)
+}
+
+func TestSelfRepairInPair(t *testing.T) {
+	takesLongOrRaces(t)
+	simtime.Test(t, func(t *testing.T) {
+		c, main, standby := startedPair(t, Options{Shards: 1})
+		r := newRepairRig(t, c)
+		r.breakShard(standby, 1)
+		r.wantRepaired(standby)
+		r.breakShard(standby, covey.DirectoryShard)
+		paired(c, main, standby)
+
+		r.breakPacks(main)
+		r.find(main)
+		r.await(main, admin.RepairDamaged, "covey cluster switch")
+		r.wantKept(main)
+		MustRun(t, main, ops.ClusterSwitch, admin.SwitchRequest{})
+		r.wantRepaired(main)
+		paired(c, standby, main)
+
+		r.breakShard(standby, 1)
+		r.await(standby, admin.RepairDamaged, "covey cluster takeover")
+	})
+}
+
+func TestSelfRepairSparesStandbyOfDamagedMainNode(t *testing.T) {
+	takesLongOrRaces(t)
+	simtime.Test(t, func(t *testing.T) {
+		c, main, standby := startedPair(t, Options{Shards: 1})
+		r := newRepairRig(t, c)
+		r.breakPacks(main)
+		r.breakShard(standby, 1)
+		r.await(standby, admin.RepairDamaged, "damaged too")
+		r.wantKept(standby)
+	})
+}
+
+func TestSelfRepairKeepsOnlyCopy(t *testing.T) {
+	takesLongOrRaces(t)
+	simtime.Test(t, func(t *testing.T) {
+		r := newRepairRig(t, Started(t, 1, Options{Shards: 2}))
+		n := r.nodes[0]
+		n.Stop()
+		sound, err := os.ReadFile(r.file(n, r.box.shard))
+		noError(t, err)
+		r.breakShard(n, r.box.shard)
+		r.await(n, admin.RepairDamaged, "no other replica")
+		elsewhere := slices.IndexFunc(Users(), func(u string) bool { return n.Shard(u) != r.box.shard })
+		noError(t, n.Send(Users()[elsewhere], "unaffected"))
+		if reply, _ := rcpt(t, n, r.box.user); strings.HasPrefix(reply, "5") {
+			t.Errorf("RCPT for the damaged shard: %s", reply)
+		}
+		_, _ = Run(t.Context(), n, ops.CompactStart, admin.CompactRequest{Erase: true}) // must not take the bodies for garbage
+		ctxtime.Sleep(t.Context(), time.Minute)
+
+		n.Stop()
+		noError(t, os.WriteFile(r.file(n, r.box.shard), sound, 0o600))
+		n.Start()
+		r.box.wantUnchanged(t, n)
+		if repairs := n.Status().Repairs; len(repairs) > 0 {
+			t.Errorf("after a clean check: %+v", repairs)
+		}
+	})
+}
+
+func TestSelfRepairDuringUpgrade(t *testing.T) {
+	takesLongOrRaces(t)
+	simtime.Test(t, func(t *testing.T) {
+		c := New(t, Options{Shards: 1})
+		for range 3 {
+			n := c.Node()
+			n.Level = directory.LevelRules
+			n.Start()
+		}
+		c.AddUsers()
+		r := newRepairRig(t, c)
+		victim := c.nodes[0]
+		r.breakPacks(victim)
+		c.WaitFor("the damaged node leads", func() bool {
+			c.Settle()
+			leader, _ := leaderOf(t, c, r.box.user)
+			if leader != victim && !victim.Logged("a database is damaged") {
+				leader.Kill()
+				ctxtime.Sleep(t.Context(), 3*time.Second)
+				leader.Start()
+				return false
+			}
+			return true
+		})
+		r.box.wantUnchanged(t, c.nodes[1]) // the failed read makes it give up the leadership
+		r.await(victim, admin.RepairDamaged, "upgrade is finalized")
+		r.wantKept(victim)
+		if _, err := os.Stat(victim.Config.Node.Data + "/repairs.json"); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("repairs.json before the upgrade is finalized: %v", err)
+		}
+
+		for _, n := range c.nodes {
+			n.Stop()
+			n.Level = 0
+			n.Start()
+		}
+		MustRun(t, victim, ops.NodeCheck, admin.Empty{})
+		r.wantRepaired(victim)
+	})
+}

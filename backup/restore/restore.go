@@ -55,11 +55,7 @@ func Cluster(ctx context.Context, src *backup.Reader, to NewCluster, progress fu
 		return Report{}, err
 	}
 	err = src.Directory(ctx, func(page *directory.Dump) error {
-		for _, a := range page.Accounts {
-			j.homes = append(j.homes, home{a.ID, a.Shard, directory.ShardFor(a.ID, shards)})
-		}
-		j.report.Accounts = len(j.homes)
-		if err := to.Directory.Load(ctx, page); err != nil {
+		if err := (directoryLoader{j, to.Directory}).load(ctx, page); err != nil {
 			return fmt.Errorf("%v", err) // without its kind: only damage that the Reader reports can be skipped
 		}
 		return nil
@@ -67,6 +63,8 @@ func Cluster(ctx context.Context, src *backup.Reader, to NewCluster, progress fu
 	if err := j.tolerate(0, "domains, accounts or aliases", err); err != nil {
 		return Report{}, err
 	}
+	j.report.Accounts = len(j.homes)
+	slices.SortFunc(j.homes, func(a, b home) int { return cmp.Compare(a.id, b.id) }) // a damaged ID is out of order
 	if err := to.Directory.BindReferences(ctx); err != nil {
 		return Report{}, err
 	}

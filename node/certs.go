@@ -57,7 +57,7 @@ type clientCAs struct {
 }
 
 // openCerts loads the configured certificate. If there is none, it loads the self-signed
-// certificate in the data directory, creating it on first use.
+// certificate in the data directory, creating it on first use or if it is damaged.
 func openCerts(f *folder.Folder, cfg Config, log *slog.Logger) (*certs, error) {
 	c := &certs{fs: f.FS, cert: cfg.TLS.Cert, key: cfg.TLS.Key, now: time.Now, log: log, clients: clientCAs{file: cfg.TLS.LMTPClients}}
 	c.host, c.configured = normalHost(cfg.Node.Hostname), c.cert != ""
@@ -69,7 +69,7 @@ func openCerts(f *folder.Folder, cfg Config, log *slog.Logger) (*certs, error) {
 	}
 	if c.cert == "" {
 		c.cert, c.key = f.Path("tls", "cert.pem"), f.Path("tls", "key.pem")
-		if _, err := f.FS.Stat(c.cert); errors.Is(err, os.ErrNotExist) {
+		if c.needsSelfSigned() {
 			if err := c.createSelfSigned(f, cfg.Node.Hostname); err != nil {
 				return nil, fmt.Errorf("create self-signed certificate: %w", err)
 			}
@@ -79,6 +79,33 @@ func openCerts(f *folder.Folder, cfg Config, log *slog.Logger) (*certs, error) {
 		return nil, fmt.Errorf("[tls] cert %s, key %s: %w", c.cert, c.key, err)
 	}
 	return c, nil
+}
+
+// needsSelfSigned reports whether the self-signed certificate or its key is missing or damaged.
+func (c *certs) needsSelfSigned() bool {
+	if _, err := c.fs.Stat(c.cert); errors.Is(err, os.ErrNotExist) {
+		return true
+	}
+	err := c.loadLocked()
+	if err == nil {
+		err = checkSelfSignature(c.current.Leaf)
+	}
+	if err == nil || errors.Is(err, os.ErrPermission) {
+		return false
+	}
+	c.log.Warn("the self-signed certificate or its key is damaged; creating a new one, which clients must accept again", "file", c.cert, "err", err)
+	return true
+}
+
+const selfSignedOrganization = "Covey (self-signed)"
+
+// checkSelfSignature finds damage that parsing does not. It accepts any certificate that an operator
+// has put in place of Covey's own.
+func checkSelfSignature(leaf *x509.Certificate) error {
+	if !slices.Contains(slices.Concat(leaf.Subject.Organization, leaf.Issuer.Organization), selfSignedOrganization) {
+		return nil
+	}
+	return leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature)
 }
 
 // get selects the certificate for a client. Configured files win, except for one of a domain's names
@@ -186,8 +213,8 @@ func (c *certs) loadClientsLocked() (err error) {
 	return nil
 }
 
-// createSelfSigned creates a self-signed certificate. It writes the key first, because the next
-// start assumes that the pair is complete if the certificate exists.
+// createSelfSigned creates a self-signed certificate. It writes the key first, so that an
+// interrupted first start does not look like damage.
 func (c *certs) createSelfSigned(f *folder.Folder, host string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -200,7 +227,7 @@ func (c *certs) createSelfSigned(f *folder.Folder, host string) error {
 	const years = 10
 	t := &x509.Certificate{
 		SerialNumber: serial,
-		Subject:      pkix.Name{CommonName: host, Organization: []string{"Covey (self-signed)"}},
+		Subject:      pkix.Name{CommonName: host, Organization: []string{selfSignedOrganization}},
 		DNSNames:     []string{host, "localhost"},
 		NotBefore:    c.now().Add(-time.Hour), NotAfter: c.now().AddDate(years, 0, 0),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},

@@ -41,6 +41,9 @@ func (n *Node) checkHistory(ctx context.Context) error {
 	if err := n.awaitReplay(ctx); err != nil {
 		return err
 	}
+	if err := checkNodeKey(n.dataDir, n.engine.directory, n.links.Key()); err != nil {
+		return err
+	}
 	checker := n.links.Lineage()
 	checker.Activate(lineage.Actions{Stop: n.abort, Exclude: n.agent.Met, TookOver: n.tookOver})
 	n.member.Seek()

@@ -341,11 +341,3 @@ func withListenHint(err error) error {
 	}
 	return fmt.Errorf("%w%s", err, listenHint(err))
 }
-
-// withCorruptionHint adds advice to an error about corrupt data.
-func withCorruptionHint(err error) error {
-	if errors.Is(err, covey.Corrupt) {
-		return fmt.Errorf("%w: do not modify the data directory; run covey check on it and see \"A check found corruption\" in docs/guides/troubleshooting.md", err)
-	}
-	return err
-}

@@ -51,6 +51,8 @@ func (l *Links) openSecrets() ([]peer.Secret, error) {
 	list, err := peer.ReadSecrets(l.cfg.Folder.FS, path)
 	switch {
 	case err == nil:
+	case errors.Is(err, covey.Invalid) && l.cfg.Folder.Self.Cluster != "":
+		return nil, fmt.Errorf("%w; if the file is damaged, copy it from another node, or from a new data directory that `covey restore` has filled", err)
 	case !errors.Is(err, os.ErrNotExist):
 		return nil, err
 	case l.cfg.alone():

@@ -104,7 +104,8 @@ func read(f *folder.Folder) (*Record, error) {
 		err = json.Unmarshal(b, r)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("read %s: %w; if the file is corrupt, delete it, which makes the node forget its earlier starts", f.Path(recordFile), err)
+		return nil, fmt.Errorf("read %s: %w; if the file is corrupt, delete it, which makes the node forget its earlier starts, "+
+			"or join a new node and run `covey node replace OLD NEW`", f.Path(recordFile), err)
 	}
 	return r, nil
 }

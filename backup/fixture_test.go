@@ -134,6 +134,7 @@ type fixture struct {
 	clockMu  sync.Mutex
 	rand     *rand.Rand
 	serial   uint64
+	damage   *shardDamage // of shard 1, as runs see it
 
 	callMu     sync.Mutex
 	beforeCall func() error // called before each of a run's requests to the cluster
@@ -208,12 +209,21 @@ func (f *fixture) dump(_ context.Context, fn func(*directory.Dump) error) error 
 
 func (f *fixture) tryRun() (*RunResult, error) {
 	server := transfertest.Server(f.cluster)
+	damaged := transfer.NewServer(transfer.ServerConfig{Shards: damagedShards{f.cluster, f.damage}, Mailboxes: f.cluster.Service})
 	mail := transfer.NewClient(func(ctx context.Context, shard covey.ShardID, request []byte) ([]byte, error) {
 		f.callMu.Lock()
 		defer f.callMu.Unlock()
 		if f.beforeCall != nil {
 			if err := f.beforeCall(); err != nil {
 				return nil, err
+			}
+		}
+		if f.damage != nil && shard == 1 {
+			if f.damage.stopped {
+				return nil, errDamaged
+			}
+			if response, err := damaged.Serve(ctx, shard, request); !errors.Is(err, covey.Denied) { // it is read-only
+				return response, err
 			}
 		}
 		return server.Serve(ctx, shard, request)

@@ -45,6 +45,10 @@ func (b *run) findBases(ctx context.Context, shards int) ([]*shardRun, error) {
 		s := &shardRun{run: b, id: covey.ShardID(i + 1)}
 		list[i] = s
 		names, err := s.readMark(ctx)
+		if errors.Is(err, covey.Corrupt) {
+			s.unverified = true
+			return nil
+		}
 		if err == nil {
 			s.history = trimHistory(names, stored)
 			s.writeMark(ctx)
@@ -57,6 +61,11 @@ func (b *run) findBases(ctx context.Context, shards int) ([]*shardRun, error) {
 	}
 	loaded := map[string]*manifest{}
 	for _, s := range list {
+		if s.unverified {
+			if err := s.useLatestRun(ctx); err != nil {
+				return nil, err
+			}
+		}
 		for _, object := range s.history {
 			if _, ok := loaded[object]; !ok && stored[object] {
 				loaded[object], err = b.repo.getManifest(ctx, object)
@@ -121,6 +130,10 @@ func (b *run) markShards(ctx context.Context, object string) error {
 			return nil
 		}
 		names, err := s.readMark(ctx)
+		if errors.Is(err, covey.Corrupt) {
+			s.markErr = err
+			return nil
+		}
 		if err != nil {
 			return err
 		}

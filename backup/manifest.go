@@ -47,7 +47,7 @@ type Info struct {
 	Messages   int64 // messages in folders
 	Bytes      int64 // their total size
 	Queued     int64 // messages in the outbound and delivery queues
-	Unreadable int64 // messages that are not included, because they were corrupt in the cluster
+	Unreadable int64 // messages that are not included, because they were corrupt in the cluster; an unknown number counts as one
 
 	NewBodies int64 // bodies that this run read from the cluster
 	Written   int64 // bytes of packs that this run added to the repository

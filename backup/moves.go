@@ -47,6 +47,9 @@ func (b *run) watchMoves(ctx context.Context, shards int) error {
 	err := inParallel(shards, maxRequests, func(i int) error {
 		for {
 			moves, err := b.cluster.Mail.Moves(ctx, covey.ShardID(i+1))
+			if errors.Is(err, covey.Corrupt) { // no move can finish there either
+				return nil
+			}
 			if b.departures[i] = moves.Departures; err != nil || !slices.ContainsFunc(moves.Unfinished, betweenShards) {
 				return err
 			}
@@ -85,6 +88,9 @@ func (b *run) checkMoves(ctx context.Context) error {
 			before = b.departures[i]
 		}
 		moves, err := b.cluster.Mail.Moves(ctx, b.shards[i].id)
+		if errors.Is(err, covey.Corrupt) {
+			return nil
+		}
 		if err == nil && moves.Departures != before {
 			return errAccountMoved
 		}

@@ -47,7 +47,7 @@ type PruneOptions struct {
 // A PruneResult describes what Repository.Prune has done, or would do.
 type PruneResult struct {
 	Removed   []string // IDs of runs
-	Spared    string   // the ID of an expired run that was kept because all later ones are damaged
+	Spared    string   // the ID of an expired run that was kept because all later ones are damaged or incomplete
 	Protected []string // IDs of expired runs that were kept because they are being restored
 	Kept      int      // runs, including those of other clusters
 	Foreign   int      // runs of other clusters
@@ -92,6 +92,7 @@ func (p *pruner) prune(ctx context.Context) error {
 	if _, err := p.keepProtected(ctx, plan); err != nil {
 		return err
 	}
+	p.spareComplete(plan)
 	needed, badLists, err := p.repo.findNeeded(ctx, plan.kept, p.opts.Progress)
 	if err != nil {
 		return err
@@ -159,13 +160,26 @@ func (p *pruner) spareIntact(ctx context.Context, plan *prunePlan, check *damage
 		} else if damaged {
 			continue
 		}
-		if i := slices.Index(plan.expired, m); i >= 0 {
-			plan.kept, plan.expired = append(plan.kept, m), slices.Delete(plan.expired, i, i+1)
-			p.result.Spared, p.result.Kept = m.ID, p.result.Kept+1
-		}
+		p.spare(plan, m)
 		break
 	}
 	return nil
+}
+
+// spareComplete keeps the newest run that could read all mail. It may have the only copy of what the
+// later runs lack.
+func (p *pruner) spareComplete(plan *prunePlan) {
+	i := slices.IndexFunc(plan.own, func(m *manifest) bool { return m.Unreadable == 0 })
+	if i >= 0 && !slices.Contains(p.opts.Remove, plan.own[i].ID) {
+		p.spare(plan, plan.own[i])
+	}
+}
+
+func (p *pruner) spare(plan *prunePlan, m *manifest) {
+	if i := slices.Index(plan.expired, m); i >= 0 {
+		plan.kept, plan.expired = append(plan.kept, m), slices.Delete(plan.expired, i, i+1)
+		p.result.Spared, p.result.Kept = m.ID, p.result.Kept+1
+	}
 }
 
 func (p *pruner) removeManifests(ctx context.Context, expired []*manifest) error {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -41,18 +42,43 @@ type RunResult struct {
 }
 
 // A Lost message is not in the backup, because no replica has an intact copy. The next run tries
-// to read it again.
+// to read it again. With a damaged database, it can stand for more or less than one message; see What.
 type Lost struct {
 	Account string // address, or id:N if it has none; empty for some queued messages
 	Folder  string // empty for a queued message; may also be a phrase such as "calendar default"
 	UID     covey.UID
 	Reason  string
 
-	// AllChanges is set instead of UID if the folder's changes could not be listed. The run then has
-	// its new messages, and the others as the previous run had them.
+	// AllChanges is set instead of UID if some of the folder's messages could not be listed, and the run
+	// has them as the previous run had them.
 	AllChanges bool
 
-	id covey.AccountID
+	id       covey.AccountID
+	lastUID  covey.UID // the end of a range that begins at UID, or 0
+	part     string    // what is missing, unless that is whole messages
+	messages int64     // in the range; 0 if unknown
+}
+
+// What describes the missing data, as in `UIDs 3 to 9 in folder "INBOX" of alice@example.org`.
+func (l Lost) What() string {
+	var parts []string
+	if l.part != "" {
+		parts = append(parts, l.part)
+	}
+	switch {
+	case l.AllChanges:
+		parts = append(parts, fmt.Sprintf("changed flags and deletions in folder %q", l.Folder))
+	case l.lastUID > l.UID:
+		parts = append(parts, fmt.Sprintf("UIDs %d to %d in folder %q", l.UID, l.lastUID, l.Folder))
+	case l.Folder != "":
+		parts = append(parts, fmt.Sprintf("UID %d in folder %q", l.UID, l.Folder))
+	case l.part == "":
+		parts = append(parts, "a queued message")
+	}
+	if l.Account != "" {
+		parts = append(parts, l.Account)
+	}
+	return strings.Join(parts, " of ")
 }
 
 const maxLostListed = 1000
@@ -73,6 +99,7 @@ type run struct {
 	packs       packListing     // at the start of the run, and after checkPacks at its end
 	lostPacks   int             // found missing or truncated by this run
 	missingRuns []string
+	skipped     bool // see skip
 
 	departures []uint64 // of each shard, before the directory was read; see watchMoves
 	holdMoves  bool
@@ -370,6 +397,9 @@ func (b *run) finish(ctx context.Context) error {
 		}
 	}
 	m.object, m.avoided = runsPrefix+m.ID, slices.Sorted(maps.Keys(b.damaged))
+	if b.skipped { // what was kept from the previous run may be in those packs
+		m.avoided = nil
+	}
 	if err := b.commit(ctx, m); err != nil {
 		return err
 	}

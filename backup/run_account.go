@@ -26,13 +26,14 @@ type accountRun struct {
 	// old body, as after a move, finds it there.
 	oldPages []page
 
-	stale map[covey.MailboxID]bool // the folders that keepFolder has left as they were
+	salvaged bool // some of the account was damaged, so the next run must read it again
+	skipped  []Lost
 }
 
 // copyAccount brings an account's entry up to date. The old entry is zero for a new account.
 func (s *shardRun) copyAccount(ctx context.Context, f storage.Fingerprint, old accountEntry) (entry accountEntry, err error) {
 	b := s.run
-	a := &accountRun{run: b, account: transfer.Account{ID: f.Account, Shard: s.id}, stale: map[covey.MailboxID]bool{}}
+	a := &accountRun{run: b, account: transfer.Account{ID: f.Account, Shard: s.id}}
 	intact := old.id != 0 && !b.damaged[old.list.pack]
 	if old.id != 0 {
 		if a.list, err = readList(ctx, b.reader, old.list, decodeAccount); isDamage(err) {
@@ -63,8 +64,13 @@ func (s *shardRun) copyAccount(ctx context.Context, f storage.Fingerprint, old a
 	if f, err = a.copyFolders(ctx); err != nil {
 		return entry, err
 	}
+	oldRecords := a.list.records
 	records, err := a.copyRecords(ctx, f.Records)
-	if err != nil {
+	if b.isShardDamage(err) {
+		a.list.records = oldRecords
+		a.salvaged = true
+		a.skipped = append(a.skipped, Lost{part: "the current filters and settings", Reason: err.Error()})
+	} else if err != nil {
 		return entry, err
 	}
 	entry = accountEntry{id: a.account.ID, sum: f.Sum}
@@ -78,7 +84,7 @@ func (s *shardRun) copyAccount(ctx context.Context, f storage.Fingerprint, old a
 	}
 	// If a record was added after the fingerprint was taken, deleting it would restore that
 	// fingerprint.
-	if entry.lost > 0 || len(a.stale) > 0 || records > f.Records {
+	if entry.lost > 0 || a.salvaged || records > f.Records {
 		entry.sum = 0
 	}
 	if err := a.reportLost(ctx); err != nil {
@@ -131,10 +137,14 @@ func (a *accountRun) copyFolders(ctx context.Context) (storage.Fingerprint, erro
 			old[f.ID], known[f.ID] = f, f.HighestModSeq
 		}
 		changes, err := a.run.cluster.Mail.AccountChanges(ctx, a.account, known, limit)
+		if a.run.isShardDamage(err) {
+			changes, err = a.listWithoutChanges(ctx)
+		}
 		if err != nil {
 			return storage.Fingerprint{}, err
 		}
 		exact := true
+		a.skipped = nil // each pass salvages a damaged folder again
 		a.list.folders, a.list.hidden = make([]folder, len(changes.Mailboxes)), changes.Hidden
 		for i, box := range changes.Mailboxes {
 			f := &a.list.folders[i]
@@ -142,9 +152,8 @@ func (a *accountRun) copyFolders(ctx context.Context) (storage.Fingerprint, erro
 				continue
 			}
 			ok, err := a.updateFolder(ctx, f, old[box.ID], &changes, pass == 0)
-			if a.mayKeepFolder(ctx, old[box.ID], err) {
-				ok = true
-				err = a.keepFolder(ctx, f, old[box.ID], err)
+			if a.run.isShardDamage(err) {
+				ok, err = a.salvageFolder(ctx, f, old[box.ID])
 			}
 			if err != nil {
 				return storage.Fingerprint{}, err
@@ -158,42 +167,6 @@ func (a *accountRun) copyFolders(ctx context.Context) (storage.Fingerprint, erro
 	}
 	return storage.Fingerprint{}, covey.Errorf(covey.Conflict, "the folders do not match their messages, as when a client keeps moving thousands of them; "+
 		"run the backup again, and if this repeats, run covey check on each node")
-}
-
-// mayKeepFolder reports whether err is about a corrupt pack of a folder that is already backed up.
-// Without such an earlier state the run must fail, or it would displace runs that have the mail.
-func (a *accountRun) mayKeepFolder(ctx context.Context, old folder, err error) bool {
-	if !errors.Is(err, covey.Corrupt) || old.HighestModSeq == 0 || a.run.up.err() != nil {
-		return false
-	}
-	_, err = a.run.cluster.Mail.Folders(ctx, a.account) // fails if more than a pack is corrupt
-	return err == nil
-}
-
-// keepFolder leaves a folder's old messages as they were, so that all other mail is still backed up. It
-// adds the new ones, which may have left another folder since the previous run.
-func (a *accountRun) keepFolder(ctx context.Context, f *folder, old folder, cause error) error {
-	u := &folderUpdate{accountRun: a, box: f.Mailbox, old: old.pages, uids: []storage.UIDRange{{First: 1, Last: f.UIDNext - 1}}}
-	err := a.run.cluster.Mail.MessagesFrom(ctx, a.account, f.ID, old.UIDNext, func(m *storage.Message) error {
-		if m.UID >= f.UIDNext {
-			return errPastListing
-		}
-		return u.add(ctx, m)
-	})
-	if err != nil && !errors.Is(err, errPastListing) {
-		return err
-	}
-	if f.pages, err = u.finish(ctx); err != nil {
-		return err
-	}
-	f.HighestModSeq = old.HighestModSeq
-	f.Messages = uint32(f.totals().messages)
-	if !a.stale[f.ID] {
-		a.stale[f.ID] = true
-		a.run.reportLost(Lost{Folder: collection.Label(f.Name), AllChanges: true, Reason: cause.Error(), id: a.account.ID})
-		a.run.manifest.Unreadable++
-	}
-	return nil
 }
 
 var errPastListing = errors.New("the message arrived after the folders were listed")
@@ -249,6 +222,10 @@ func (a *accountRun) updateFolder(ctx context.Context, f *folder, old folder, ch
 
 // reportLost reports the unreadable messages that are in the final list.
 func (a *accountRun) reportLost(ctx context.Context) error {
+	for _, l := range a.skipped {
+		l.id = a.account.ID
+		a.run.skip(l)
+	}
 	for _, f := range a.list.folders {
 		for _, p := range f.pages {
 			if p.lost == 0 || len(a.run.result.Lost) >= maxLostListed {

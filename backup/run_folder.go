@@ -32,7 +32,11 @@ type folderUpdate struct {
 
 // add adds a new or modified message. UIDs must ascend.
 func (u *folderUpdate) add(ctx context.Context, m *storage.Message) error {
-	u.batch = append(u.batch, Message{UID: m.UID, Flags: m.Flags, Date: m.Date, Prefix: m.Prefix, UIDL: m.UIDL, Origin: m.Origin, Body: Body{ID: m.Body}})
+	return u.addListed(ctx, Message{UID: m.UID, Flags: m.Flags, Date: m.Date, Prefix: m.Prefix, UIDL: m.UIDL, Origin: m.Origin, Body: Body{ID: m.Body}})
+}
+
+func (u *folderUpdate) addListed(ctx context.Context, m Message) error {
+	u.batch = append(u.batch, m)
 	if len(u.batch) < pagesize.Of(batchMessages) {
 		return nil
 	}

@@ -28,6 +28,10 @@ type shardRun struct {
 	base   *manifest // nil if everything must be read
 	repair bool      // the base may refer to damaged packs
 
+	// unverified means that the mark is unreadable. The index is then that of a run which may be from
+	// before a rollback, so it only stands in for what cannot be read.
+	unverified bool
+
 	index  shardIndex // starts as that of the base
 	stored []byte     // the last version of the index that was stored
 	at     ref        // where
@@ -72,7 +76,7 @@ type Outgoing struct {
 
 func (s *shardRun) copyOutgoing(ctx context.Context) error {
 	mail := s.run.cluster.Mail
-	return s.copyQueue(ctx, &s.index.outgoing, func(add func(queueEntry) error) error {
+	return s.copyQueue(ctx, "outbound", &s.index.outgoing, func(add func(queueEntry) error) error {
 		return mail.Outgoing(ctx, s.id, func(m *storage.OutgoingMessage) (err error) {
 			out, entry := Outgoing{OutgoingMessage: *m}, queueEntry{body: Body{ID: covey.BodyID(m.Number)}}
 			if m.Account != 0 {
@@ -92,7 +96,7 @@ func (s *shardRun) copyOutgoing(ctx context.Context) error {
 }
 
 func (s *shardRun) copyQueued(ctx context.Context) error {
-	return s.copyQueue(ctx, &s.index.queued, func(add func(queueEntry) error) error {
+	return s.copyQueue(ctx, "delivery", &s.index.queued, func(add func(queueEntry) error) error {
 		return s.run.cluster.Mail.Queue(ctx, s.id, func(q *storage.Queued) (err error) {
 			entry := queueEntry{body: Body{ID: q.Body}}
 			for _, r := range q.Rest {
@@ -110,12 +114,17 @@ func (s *shardRun) copyQueued(ctx context.Context) error {
 const maxChunk = 128 << 10
 
 // copyQueue replaces the chunks of a queue with the entries that the read function delivers.
-func (s *shardRun) copyQueue(ctx context.Context, chunks *[]chunk, read func(add func(queueEntry) error) error) error {
+func (s *shardRun) copyQueue(ctx context.Context, name string, chunks *[]chunk, read func(add func(queueEntry) error) error) error {
 	b := s.run
+	var oldEntries int64
 	for _, c := range *chunks {
 		old, err := readList(ctx, b.reader, c.list, decodeQueue)
 		if err != nil && !isDamage(err) {
 			return err
+		}
+		oldEntries += int64(len(old))
+		if s.unverified {
+			continue
 		}
 		for _, q := range old {
 			b.bodies.remember(s.id, q.body)
@@ -138,6 +147,14 @@ func (s *shardRun) copyQueue(ctx context.Context, chunks *[]chunk, read func(add
 		}
 		return nil
 	})
+	if b.isShardDamage(err) {
+		b.skip(Lost{part: fmt.Sprintf("any messages in the %s queue of shard %d", name, s.id), Reason: err.Error()})
+		if len(w.chunks)+len(batch) == 0 {
+			b.manifest.Queued += oldEntries
+			return nil
+		}
+		err = nil
+	}
 	if err == nil {
 		err = flush()
 	}
@@ -189,7 +206,7 @@ type tableUpdate struct {
 func (s *shardRun) copyAccounts(ctx context.Context) error {
 	t := tableUpdate{shardRun: s, old: s.index.table}
 	s.run.bodies.finishShardsBefore(s.id)
-	err := s.run.cluster.Mail.Fingerprints(ctx, s.id, func(f storage.Fingerprint) error {
+	err := s.eachAccount(ctx, func(f storage.Fingerprint) error {
 		for len(t.old) > 1 && f.Account >= t.old[1].first {
 			if err := t.endRange(ctx); err != nil {
 				return err
@@ -252,9 +269,12 @@ func (t *tableUpdate) copyBatch(ctx context.Context) (err error) {
 		}
 		changed := entry.sum != f.Sum || entry.sum == 0 || t.repair
 		if changed {
-			if entry, err = t.copyAccount(ctx, f, entry); err != nil {
+			if entry, err = t.copyOrKeepAccount(ctx, f, entry); err != nil {
 				return fmt.Errorf("account %d: %w", f.Account, err)
 			}
+		}
+		if entry.id == 0 { // unreadable, and not in the previous run
+			continue
 		}
 		if t.entries = append(t.entries, entry); len(t.entries) >= t.run.sizes.pageAccounts {
 			err = t.endPage(ctx)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -108,7 +109,7 @@ func (s *Stopped) copyDatabase(path string) (string, error) {
 		return "", err
 	}
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), name) || e.IsDir() || strings.HasSuffix(e.Name(), "-shm") {
+		if !strings.HasPrefix(e.Name(), name) || e.IsDir() || strings.HasSuffix(e.Name(), "-shm") || strings.Contains(e.Name(), ".damaged") {
 			continue
 		}
 		if err := copyToNewFile(filepath.Join(s.temp, e.Name()), filepath.Join(dir, e.Name())); err != nil {
@@ -194,11 +195,7 @@ func (s *Stopped) openShard(ctx context.Context, id covey.ShardID) (storage.Stat
 	if st := s.shards[id]; st != nil {
 		return st, nil
 	}
-	path, err := s.copyDatabase(s.folder.ShardPath(id))
-	if err != nil {
-		return nil, err
-	}
-	st, err := storage.Open(storage.Config{Shard: id, Path: path})
+	st, err := s.openCopy(id)
 	if err != nil {
 		return nil, err
 	}
@@ -213,6 +210,22 @@ func (s *Stopped) openShard(ctx context.Context, id covey.ShardID) (storage.Stat
 	}
 	s.shards[id] = st
 	return st, nil
+}
+
+// openCopy opens a new copy of a shard's database.
+func (s *Stopped) openCopy(id covey.ShardID) (storage.State, error) {
+	original := s.folder.ShardPath(id)
+	leftovers, _ := fs.Glob(os.DirFS(s.temp), filepath.Base(original)+"*") // the pattern is valid
+	for _, name := range leftovers {
+		if err := os.RemoveAll(filepath.Join(s.temp, name)); err != nil {
+			return nil, err
+		}
+	}
+	path, err := s.copyDatabase(original)
+	if err != nil {
+		return nil, err
+	}
+	return storage.Open(storage.Config{Shard: id, Path: path})
 }
 
 // discardShards closes and deletes the temporary copies of the shards.

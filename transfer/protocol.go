@@ -46,6 +46,7 @@ const (
 	opMovedBodies
 	opMissingBodies
 	opScriptCatalog
+	opSalvage
 )
 
 // MaxRequest is the size limit of a request, in bytes.

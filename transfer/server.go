@@ -60,6 +60,8 @@ func (s *Server) Serve(ctx context.Context, shard covey.ShardID, request []byte)
 		return answer(ctx, fields, h.uids)
 	case opMessages:
 		return answer(ctx, fields, h.messages)
+	case opSalvage:
+		return answer(ctx, fields, h.salvage)
 	case opRecords:
 		return answer(ctx, fields, h.records)
 	case opScriptCatalog:
@@ -152,16 +154,21 @@ func (h handler) messages(ctx context.Context, req messagesRequest) (p page[stor
 			return errPageFull
 		}
 		p.Items = append(p.Items, *m)
-		size += len(m.Prefix)
-		for _, k := range m.Flags.Keywords {
-			size += len(k)
-		}
+		size += variableSize(m)
 		return nil
 	})
 	if p.More = errors.Is(err, errPageFull); p.More {
 		err = nil
 	}
 	return p, err
+}
+
+func variableSize(m *storage.Message) int {
+	size := len(m.Prefix)
+	for _, k := range m.Flags.Keywords {
+		size += len(k)
+	}
+	return size
 }
 
 func (h handler) records(_ context.Context, req recordsRequest) (p page[storage.Record], err error) {

@@ -3,6 +3,7 @@ package transfer
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -55,6 +56,9 @@ type Message struct {
 
 	Skip string // if not empty, the entry is not mail, and this is the reason
 	Err  error  // if not nil, the entry cannot be read
+
+	// Salvaged means that Open works in spite of Err, which says what the message lacks.
+	Salvaged bool
 }
 
 // Source returns the mail of an account in the cluster.
@@ -89,23 +93,47 @@ func (s accountSource) Messages(ctx context.Context, f Folder, fn func(*Message)
 	if _, err := fmt.Sscan(f.Ref, &id); err != nil {
 		return covey.Errorf(covey.Invalid, "folder %q was not listed by this source", f.Name)
 	}
-	return s.c.messagePages(ctx, s.a, messagesRequest{Mailbox: covey.MailboxID(id), From: 1}, func(page []storage.Message) error {
-		bodies := bodyFetcher{c: s.c, shard: s.a.Shard, ids: make([]covey.BodyID, len(page))}
-		for i := range page {
-			bodies.ids[i] = page[i].Body
-		}
-		for i, m := range page {
-			err := fn(&Message{
-				UID: m.UID, Key: fmt.Sprintf("%d.%d", f.UIDValidity, m.UID), Where: fmt.Sprintf("UID %d", m.UID),
-				Flags: m.Flags, Date: m.Date, UIDL: m.UIDL, Size: m.Size,
-				Open: func() (io.ReadCloser, error) {
-					return io.NopCloser(io.MultiReader(bytes.NewReader(m.Prefix), bodies.open(ctx, i))), nil
-				},
-			})
-			if err != nil {
-				return err
-			}
-		}
-		return nil
+	rest := storage.UIDRange{First: 1, Last: f.UIDNext - 1}
+	var fnErr error
+	err := s.c.messagePages(ctx, s.a, messagesRequest{Mailbox: covey.MailboxID(id), From: 1}, func(page []storage.Message) error {
+		rest.First = page[len(page)-1].UID + 1
+		fnErr = s.eachMessage(ctx, f, page, fn)
+		return fnErr
 	})
+	if fnErr != nil || !errors.Is(err, covey.Corrupt) {
+		return err
+	}
+	return s.c.Salvage(ctx, s.a, covey.MailboxID(id), rest, func(item *Salvaged) error {
+		if gap := item.Gap; gap.First != 0 {
+			return fn(&Message{Where: fmt.Sprintf("UIDs %d to %d", gap.First, gap.Last), Err: covey.Errorf(covey.Corrupt, "%s", item.Cause)})
+		}
+		return s.eachMessage(ctx, f, []storage.Message{item.Message}, func(m *Message) error {
+			if item.Lacks != "" {
+				m.Salvaged = true
+				m.Size -= int64(item.Message.PrefixSize)
+				m.Err = covey.Errorf(covey.Corrupt, "only %s could not be read: %s", item.Lacks, item.Cause)
+			}
+			return fn(m)
+		})
+	})
+}
+
+func (s accountSource) eachMessage(ctx context.Context, f Folder, page []storage.Message, fn func(*Message) error) error {
+	bodies := bodyFetcher{c: s.c, shard: s.a.Shard, ids: make([]covey.BodyID, len(page))}
+	for i := range page {
+		bodies.ids[i] = page[i].Body
+	}
+	for i, m := range page {
+		err := fn(&Message{
+			UID: m.UID, Key: fmt.Sprintf("%d.%d", f.UIDValidity, m.UID), Where: fmt.Sprintf("UID %d", m.UID),
+			Flags: m.Flags, Date: m.Date, UIDL: m.UIDL, Size: m.Size,
+			Open: func() (io.ReadCloser, error) {
+				return io.NopCloser(io.MultiReader(bytes.NewReader(m.Prefix), bodies.open(ctx, i))), nil
+			},
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -109,21 +109,16 @@ func (c *backupRunCmd) Run(ctx context.Context, io stdio) error {
 		io.warn("%s", oneLine(w))
 	}
 	for _, lost := range result.Lost {
-		what := "a queued message"
-		if lost.AllChanges {
-			what = fmt.Sprintf("changed flags and deletions in folder %q", lost.Folder)
-		} else if lost.Folder != "" {
-			what = fmt.Sprintf("UID %d in folder %q", lost.UID, lost.Folder)
-		}
-		if lost.Account != "" {
-			what += " of " + lost.Account
-		}
-		io.warn("not backed up: %s: %s", oneLine(what), oneLine(lost.Reason))
+		io.warn("not backed up: %s: %s", oneLine(lost.What()), oneLine(lost.Reason))
 	}
 	if c.JSON {
 		err = io.json(describeRun(info))
 	} else {
-		_, err = fmt.Fprintf(io.out, "backup %s is complete: %s, %s (%s); wrote %s to %s in %v\n", info.ID, plural(info.Accounts, "account"),
+		state := "complete"
+		if info.Unreadable > 0 {
+			state = "incomplete"
+		}
+		_, err = fmt.Fprintf(io.out, "backup %s is %s: %s, %s (%s); wrote %s to %s in %v\n", info.ID, state, plural(info.Accounts, "account"),
 			plural(info.Messages, "message"), formatSize(info.Bytes), formatSize(info.Written), d.store, time.Since(started).Round(10*time.Millisecond))
 	}
 	if err == nil && outcome.Error != "" {

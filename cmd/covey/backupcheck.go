@@ -278,7 +278,7 @@ func (c *backupPruneCmd) Run(ctx context.Context, io stdio) error {
 		}
 		d.warnVersioning(ctx, io)
 		if result.Spared != "" {
-			io.warn("keeping run %s, because all later runs are damaged: make a new backup with `covey backup run`", result.Spared)
+			io.warn("keeping run %s, because all later runs are damaged or incomplete: make a new backup with `covey backup run`", result.Spared)
 		}
 		for _, id := range result.Protected {
 			io.warn("keeping run %s, because it is being restored", id)

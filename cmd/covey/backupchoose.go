@@ -19,7 +19,11 @@ func runningClusters(ctx context.Context, f dataFlags) []string {
 }
 
 // announceCluster prints the cluster of the chosen run if the repository has runs of others too.
+// It also warns if the run is incomplete.
 func announceCluster(ctx context.Context, io stdio, repo *backup.Repository, chosen backup.Info) error {
+	if chosen.Unreadable > 0 {
+		io.warn("run %s is incomplete, because the cluster could not read some of its mail; see covey backup list for earlier runs", chosen.ID)
+	}
 	runs, err := repo.Runs(ctx)
 	if slices.ContainsFunc(runs, func(r backup.Info) bool { return r.Err == nil && r.Cluster != chosen.Cluster }) {
 		io.warn("using run %s of cluster %s; the repository also has runs of other clusters, which you can select with --cluster ID",

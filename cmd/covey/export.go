@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	core "github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/internal/admin/ops"
 	"github.com/covey-mail/covey/internal/calendar/objectfile"
@@ -164,6 +165,9 @@ func (c *exportCmd) fromStopped(ctx context.Context, io stdio, dir string) error
 		return err
 	}
 	client, replicated, err := stopped.Client(ctx, a.Shard)
+	if errors.Is(err, core.Corrupt) {
+		return c.salvage(ctx, io, stopped, a, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -171,6 +175,24 @@ func (c *exportCmd) fromStopped(ctx context.Context, io stdio, dir string) error
 		io.warn("the node is not running, so the export lacks anything that other nodes accepted without it")
 	}
 	return c.write(ctx, io, a, nodeExportSource(client, transfer.Account{ID: a.ID, Shard: a.Shard}))
+}
+
+// salvage exports an account of a shard that failed to load with the given cause. It always returns an error.
+func (c *exportCmd) salvage(ctx context.Context, io stdio, stopped *node.Stopped, a admin.Account, cause error) error {
+	client, err := stopped.Salvage(ctx, a.Shard)
+	if err != nil {
+		return withBackupHint(a, err)
+	}
+	err = c.write(ctx, io, a, nodeExportSource(client, transfer.Account{ID: a.ID, Shard: a.Shard}))
+	return errors.Join(err, fmt.Errorf("the export may lack the latest changes, because the end of the log cannot be applied: %w", cause))
+}
+
+// withBackupHint adds advice to an error that means that none of an account's mail can be read.
+func withBackupHint(a admin.Account, err error) error {
+	if !errors.Is(err, core.Corrupt) {
+		return err
+	}
+	return fmt.Errorf("the mail of %s cannot be read: %w; export it from another node, or from a backup with --from and --at", a.Address, err)
 }
 
 // choose returns the account to export. An address never selects a removed account, whose mail may
@@ -218,7 +240,7 @@ func (c *exportCmd) write(ctx context.Context, io stdio, a admin.Account, source
 		io.redraw("")
 	}
 	if err != nil {
-		return err
+		return withBackupHint(a, err)
 	}
 	if c.JSON {
 		err = io.json(exportResult{a.Address, c.Path, c.format(), c.backup, report, objects})
@@ -246,7 +268,11 @@ func printExport(io stdio, r exportResult) error {
 		io.warn("%s", note)
 	}
 	for _, f := range r.Failures {
-		fmt.Fprintf(io.out, "not exported: %s: %s\n", strings.TrimSuffix(f.Folder+", "+f.Message, ", "), oneLine(f.Error))
+		outcome := "not exported"
+		if f.Salvaged {
+			outcome = "salvaged"
+		}
+		fmt.Fprintf(io.out, "%s: %s: %s\n", outcome, strings.TrimSuffix(f.Folder+", "+f.Message, ", "), oneLine(f.Error))
 	}
 	printOmissions(io, "not exported", r.Collections.Omissions)
 	for _, f := range r.Collections.Files {

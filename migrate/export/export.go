@@ -60,6 +60,9 @@ type Report struct {
 	Bytes    int64          `json:"bytes"`
 	Failures []Failure      `json:"failures,omitempty"`
 	Notes    []string       `json:"notes,omitempty"` // what the format could not represent
+
+	// Salvaged counts the exported messages that lack a part other than their body. Failures lists them.
+	Salvaged int `json:"salvaged,omitempty"`
 }
 
 // A FolderReport counts the messages of one folder.
@@ -74,6 +77,8 @@ type Failure struct {
 	Folder  string `json:"folder"`
 	Message string `json:"message,omitempty"`
 	Error   string `json:"error"`
+
+	Salvaged bool `json:"salvaged,omitempty"` // the messages were exported, without the part that Error names
 }
 
 // A writer writes one format. Each Begin is followed by End.
@@ -89,6 +94,8 @@ type run struct {
 	source   transfer.Source
 	progress func(done, total int)
 	total    int
+
+	firstSalvaged covey.UID // where the range in the last of Failures begins; 0 if it has ended
 }
 
 // Run exports source to path, which must not exist or be an empty directory. Messages that are
@@ -272,12 +279,14 @@ func (r *run) writeFolder(ctx context.Context, w writer, f transfer.Folder) erro
 	fail := func(where string, n int, err error) {
 		counts.Failed, r.Failed = counts.Failed+n, r.Failed+n
 		if len(r.Failures) < maxFailures {
-			r.Failures = append(r.Failures, Failure{f.Name, where, err.Error()})
+			r.Failures = append(r.Failures, Failure{Folder: f.Name, Message: where, Error: err.Error()})
 		}
 	}
 	if f.Ref == "" && f.UIDValidity == 0 { // added by selectFolder
 		return nil
 	}
+	r.firstSalvaged = 0
+	hasGaps := false
 	err := r.source.Messages(ctx, f, func(m *transfer.Message) error {
 		if m.Skip != "" {
 			return nil
@@ -285,7 +294,11 @@ func (r *run) writeFolder(ctx context.Context, w writer, f transfer.Folder) erro
 		switch size, err := writeMessage(w, m); {
 		case err == nil:
 			counts.Exported, r.Exported, r.Bytes = counts.Exported+1, r.Exported+1, r.Bytes+size
-		case m.Err != nil || isLoss(err):
+			r.noteSalvaged(f, m)
+		case m.Key == "" && isLoss(m.Err): // any number of messages
+			hasGaps = true
+			fail(m.Where, 0, err)
+		case m.Err != nil && !m.Salvaged, isLoss(err):
 			fail(m.Where, 1, err)
 		default:
 			return fmt.Errorf("%s: %w", m.Where, err)
@@ -295,15 +308,36 @@ func (r *run) writeFolder(ctx context.Context, w writer, f transfer.Folder) erro
 		}
 		return ctx.Err()
 	})
+	unlisted := max(f.Messages-counts.Exported-counts.Failed, 0)
 	if isLoss(err) {
-		fail("", max(f.Messages-counts.Exported-counts.Failed, 0), err)
+		fail("", unlisted, err)
 		return nil
+	}
+	if hasGaps && err == nil {
+		counts.Failed += unlisted
+		r.Failed += unlisted
 	}
 	return err
 }
 
+// noteSalvaged lists an exported message if it is incomplete. Neighbors with the same error share an entry.
+func (r *run) noteSalvaged(f transfer.Folder, m *transfer.Message) {
+	if !m.Salvaged {
+		r.firstSalvaged = 0
+		return
+	}
+	r.Salvaged++
+	last := len(r.Failures) - 1
+	if r.firstSalvaged != 0 && r.Failures[last].Error == m.Err.Error() {
+		r.Failures[last].Message = fmt.Sprintf("UIDs %d to %d", r.firstSalvaged, m.UID)
+	} else if len(r.Failures) < maxFailures {
+		r.firstSalvaged = m.UID
+		r.Failures = append(r.Failures, Failure{Folder: f.Name, Message: m.Where, Error: m.Err.Error(), Salvaged: true})
+	}
+}
+
 func writeMessage(w writer, m *transfer.Message) (size int64, err error) {
-	if m.Err != nil {
+	if m.Err != nil && !m.Salvaged {
 		return 0, m.Err
 	}
 	content, err := m.Open()

@@ -179,3 +179,22 @@ func TestOneFolder(t *testing.T) {
 		}
 	}
 }
+
+func TestSalvagedMessages(t *testing.T) {
+	damaged := covey.Errorf(covey.Corrupt, "bad page")
+	source := fakeSource{names: []string{"INBOX"}}
+	for uid := covey.UID(1); uid <= 5; uid++ {
+		m := message(uid, covey.Flags{}, "Subject: x\r\n\r\n", nil)
+		if uid != 4 {
+			m.Salvaged, m.Err = true, damaged
+		}
+		source.messages = append(source.messages, m)
+	}
+	source.messages = append(source.messages, transfer.Message{Where: "UIDs 6 to 9", Err: damaged})
+	got, err := Run(t.Context(), source, t.TempDir(), Options{Format: Mbox})
+	check(t, err)
+	want := []Failure{{"INBOX", "UIDs 1 to 3", damaged.Error(), true}, {"INBOX", "UID 5", damaged.Error(), true}, {"INBOX", "UIDs 6 to 9", damaged.Error(), false}}
+	if got.Exported != 5 || got.Salvaged != 4 || got.Failed != 1 || !slices.Equal(got.Failures, want) {
+		t.Errorf("got %+v, want 5 exported, 4 salvaged, 1 failed and %+v", got, want)
+	}
+}

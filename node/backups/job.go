@@ -134,7 +134,7 @@ func (j *job) run(ctx context.Context) error {
 			s.log.Error("changed flags and deletions not backed up", "run", info.ID, "account", l.Account, "folder", l.Folder, "err", l.Reason)
 			continue
 		}
-		s.log.Error("message not backed up", "run", info.ID, "account", l.Account, "folder", l.Folder, "uid", l.UID, "err", l.Reason)
+		s.log.Error("message not backed up", "run", info.ID, "account", l.Account, "folder", l.Folder, "uid", l.UID, "what", l.What(), "err", l.Reason)
 	}
 	outcome := Outcome(j.set.Destination, info)
 	if outcome.Versioning = VersioningWarning(ctx, store); outcome.Versioning != "" {
@@ -184,7 +184,7 @@ func (j *job) prune(ctx context.Context, repo *backup.Repository, cluster covey.
 		return err
 	}
 	if result.Spared != "" {
-		j.s.log.Warn("keeping an expired backup run, because all later runs are damaged", "run", result.Spared)
+		j.s.log.Warn("keeping an expired backup run, because all later runs are damaged or incomplete", "run", result.Spared)
 	}
 	now := j.s.cfg.Now()
 	j.pruneAt = now.Add(restFactor * now.Sub(started))
@@ -207,7 +207,7 @@ func (j *job) report(ctx context.Context, o admin.BackupOutcome) {
 func Outcome(destination string, info backup.Info) admin.BackupOutcome {
 	o := admin.BackupOutcome{Run: info.ID, Destination: destination, Started: info.Started, Finished: info.Finished, Messages: info.Messages}
 	if info.Unreadable > 0 {
-		o.Error = fmt.Sprintf("run %s lacks messages that the cluster could not read (%d): run `covey check`", info.ID, info.Unreadable)
+		o.Error = fmt.Sprintf("run %s lacks messages that the cluster could not read (%d): run `covey check`; if no replica has them, restore them from an earlier run with `covey restore --account ADDRESS --at TIME`", info.ID, info.Unreadable)
 	}
 	return o
 }

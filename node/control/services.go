@@ -121,6 +121,7 @@ func (s *Server) addSharedServices(cfg Config) {
 		Peers:     s.peers,
 	})
 	s.transfers = transfers.New(transfers.Config{
+		Host:      cfg.Host,
 		Self:      cfg.Folder.ID,
 		Links:     cfg.Links,
 		Directory: cfg.Directory,

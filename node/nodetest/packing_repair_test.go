@@ -100,8 +100,10 @@ func TestCorruptPackAffectsOnlyItsAccount(t *testing.T) {
 
 	noError(t, n.Send(Users()[1], "after the corruption"))
 	noError(t, n.Send(box.user, "after the corruption"))
-	if _, _, err := newBackup(t, n)(); err == nil {
-		t.Error("a first run succeeded without the folder")
+	first, _, err := newBackup(t, n)()
+	noError(t, err)
+	if first.Messages != fullInboxSize+2 || first.Unreadable == 0 || len(first.Lost) != 1 {
+		t.Errorf("a first run: got %+v, want all messages, and one range of them reported", first)
 	}
 	result, run, err := backUp()
 	noError(t, err)

@@ -9,12 +9,14 @@ import (
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/node/cluster"
 	"github.com/covey-mail/covey/node/route"
+	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/transfer"
 )
 
 // A Config holds the dependencies of a Service. All fields are required.
 type Config struct {
 	Self      covey.NodeID
+	Host      *replica.Host
 	Links     *cluster.Links
 	Directory *directory.Service
 	Table     *route.Table

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/cluster"
@@ -26,6 +27,9 @@ func (s *Service) Transfer(ctx context.Context, shard covey.ShardID, request []b
 	if shard == covey.DirectoryShard || uint32(shard) > shards {
 		return nil, covey.Errorf(covey.Invalid, "unknown shard %d", shard)
 	}
+	if err := s.stoppedByDamage(shard); err != nil && !transfer.Writes(request) {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	leader, err := s.cfg.Table.Leader(ctx, shard)
@@ -36,6 +40,23 @@ func (s *Service) Transfer(ctx context.Context, shard covey.ShardID, request []b
 		return s.server.Serve(ctx, shard, request)
 	}
 	return s.cfg.Links.Call(ctx, leader, cluster.MethodTransfer, wire.AppendUint(nil, uint64(shard)), request)
+}
+
+// stoppedByDamage returns covey.Corrupt if damage has stopped a shard's only voter on this node. Unlike
+// other outages, that does not end by itself, so a backup or export must continue without the shard.
+func (s *Service) stoppedByDamage(shard covey.ShardID) error {
+	if slices.ContainsFunc(s.cfg.Directory.Voters(shard), func(id covey.NodeID) bool { return id != s.cfg.Self }) {
+		return nil
+	}
+	if leader, _ := s.cfg.Table.Known(shard); leader != 0 { // saves collecting the status of every shard
+		return nil
+	}
+	for _, g := range s.cfg.Host.Status() {
+		if g.Group == shard && damage.Is(g.Fault) {
+			return covey.Errorf(covey.Corrupt, "shard %d has stopped (covey export may be able to read it once the node is stopped): %v", shard, g.Fault)
+		}
+	}
+	return nil
 }
 
 // levelAllows reports whether all nodes know the records in a request. A backup from a newer cluster

@@ -221,7 +221,7 @@ func (r *run) addMail(ctx context.Context, u admin.User) error {
 		r.omit(u.Address, p.String())
 	}
 	if len(report.Failures)+objects.Failed > 0 {
-		return fmt.Errorf("%d messages and %d events or contacts could not be read", report.Failed, objects.Failed)
+		return fmt.Errorf("%d messages and %d events or contacts could not be read", report.Failed+report.Salvaged, objects.Failed)
 	}
 	r.Exported(u.Address, report.Exported)
 	return nil

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/mailbox"
@@ -110,7 +111,7 @@ func (u *User) ApplyFilters(ctx context.Context, set rules.Set) (matched int, er
 	flags, folders := make(map[covey.SystemFlags][]storage.UIDRange), make(map[string][]storage.UIDRange)
 	err = view.Messages(ctx, storage.Query{UIDs: recent, Summary: true, Heading: true, Extents: set.Extended()}, func(m *storage.Message) error {
 		actions, err := runFilters(set, m, view.Source(ctx, m))
-		if errors.Is(err, covey.Corrupt) || errors.Is(err, covey.NotFound) {
+		if damage.IsBadItem(err) || errors.Is(err, covey.NotFound) {
 			return nil // skip a message that is corrupt or has just been deleted
 		} else if err != nil {
 			return err

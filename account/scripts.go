@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/sieve"
 	"github.com/covey-mail/covey/sievestore"
@@ -65,7 +66,7 @@ func (u *User) RunningScripts(ctx context.Context) (names []string, err error) {
 		})
 		return err
 	})
-	if errors.Is(err, covey.Corrupt) { // delivery does not get past that script either
+	if damage.IsBadItem(err) { // delivery does not get past that script either
 		return names, nil
 	}
 	return names, err

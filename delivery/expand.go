@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/inbound"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/srs"
@@ -322,7 +323,11 @@ func (s *Service) authorOf(ctx context.Context, e Envelope, v *inbound.Verdict, 
 	if domain, err := queueDomain(a.address.Domain); err == nil {
 		a.address.Domain = domain
 	}
-	if owners, _ := s.cfg.Forward.Directory.Owners(ctx, from[0]); len(owners) == 1 {
+	owners, err := s.cfg.Forward.Directory.Owners(ctx, from[0])
+	if damage.Is(err) { // a list would reject its own member
+		return author{}, err
+	}
+	if len(owners) == 1 {
 		a.account = owners[0].ID
 	} else {
 		a.account = s.cfg.Forward.pendingAuthor(from[0])

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/srs"
 	"github.com/covey-mail/covey/storage"
@@ -175,7 +176,11 @@ func (s *Service) followForwarding(ctx context.Context, members directory.Expans
 	found := make(map[covey.AccountID]bool)
 	for _, member := range members.Accounts {
 		own := directory.Expansion{Accounts: []directory.Account{member}}
-		if a, err := dir.Lookup(ctx, member.Address); err == nil && a.ID == member.ID && a.Origin != directory.Withdrawn {
+		a, err := dir.Lookup(ctx, member.Address)
+		if damage.Is(err) {
+			return x, err
+		}
+		if err == nil && a.ID == member.ID && a.Origin != directory.Withdrawn {
 			switch forwarded, err := dir.Expand(ctx, a.Address); {
 			case err == nil:
 				own = forwarded

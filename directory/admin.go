@@ -200,7 +200,10 @@ func (s *Service) setAlias(ctx context.Context, addr covey.Address, targets []co
 		s.prefetch(ctx, t)
 		c.Targets = append(c.Targets, t)
 	}
-	_, old := s.aliasBeforeEdit(c.Address)
+	_, old, err := s.aliasBeforeEdit(c.Address)
+	if err != nil {
+		return err
+	}
 	return s.changeAliasOrUndo(ctx, old, Alias{Address: c.Address, Targets: c.Targets}, c)
 }
 

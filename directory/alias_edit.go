@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 )
@@ -272,7 +273,10 @@ func (s *Service) EditAlias(ctx context.Context, c EditAlias) error {
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
-	all, old := s.aliasBeforeEdit(c.Address)
+	all, old, err := s.aliasBeforeEdit(c.Address)
+	if err != nil {
+		return err
+	}
 	states, _ := s.AliasTargets(c.Address) // none if the alias does not exist
 	if all.Everyone() {
 		var err error
@@ -308,15 +312,18 @@ func (c EditAlias) inverse(before, after Alias) EditAlias {
 
 // aliasBeforeEdit returns an alias twice: with the current addresses of all its targets, and with
 // those that are Editable. Both have no targets if the alias does not exist.
-func (s *Service) aliasBeforeEdit(addr covey.Address) (all, editable Alias) {
+func (s *Service) aliasBeforeEdit(addr covey.Address) (all, editable Alias, err error) {
 	all, _ = s.Alias(addr)
-	targets, _ := s.AliasTargets(addr)
+	targets, err := s.AliasTargets(addr)
+	if damage.Is(err) {
+		return Alias{}, Alias{}, err
+	}
 	editable, all.Targets = all, nil
 	for _, t := range targets {
 		all.Targets = append(all.Targets, t.Address)
 	}
 	editable.Targets = Editable(targets)
-	return all, editable
+	return all, editable, nil
 }
 
 // Forwards reports whether the alias's targets in other domains receive its mail.

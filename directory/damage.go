@@ -59,3 +59,23 @@ func (db *database) blameSchema(err error) error {
 	}
 	return covey.Errorf(covey.Corrupt, "tables do not match format %d: %w", format, err)
 }
+
+// noteDamage checks and returns an error of SQLite.
+func (db *database) noteDamage(err error) error {
+	err = db.monitor.check(err)
+	if damage.Is(err) {
+		db.damaged = err
+	}
+	return err
+}
+
+// applyChecked applies a command, and fails if any of its statements has met damage. A command that
+// ignored the error or took it for a rejection would have another effect here than on other replicas.
+func applyChecked(s *State, cmd Command) (any, error) {
+	s.db.damaged = nil
+	result, err := cmd.apply(s)
+	if s.db.damaged != nil {
+		return nil, s.db.damaged
+	}
+	return result, err
+}

@@ -240,6 +240,8 @@ type database struct {
 	// ioFailed is set after an I/O error. The WAL may then not be on disk, even if a later fsync
 	// succeeds.
 	ioFailed bool
+
+	damaged error // the latest damage that SQLite has met; see applyChecked
 }
 
 // openDatabase opens or creates the file, readable only by its owner, and locks it for this
@@ -351,7 +353,7 @@ func (db *database) exec(query string, args ...any) error {
 func (db *database) query(query string, args []any, row func(*sqlite.Stmt) error) error {
 	stmt, err := db.conn.Prepare(query)
 	if err != nil {
-		return db.monitor.check(db.blameSchema(err))
+		return db.noteDamage(db.blameSchema(err))
 	}
 	for i, arg := range args {
 		switch v := arg.(type) {
@@ -375,14 +377,15 @@ func (db *database) query(query string, args []any, row func(*sqlite.Stmt) error
 		case sqlite.ResultIOErr:
 			db.ioFailed = true
 		}
+		err = db.noteDamage(err)
 		if err == nil && more {
-			err = row(stmt)
+			err = db.monitor.check(row(stmt))
 		}
 		if err != nil || !more {
 			if resetErr := stmt.Reset(); err == nil {
 				err = resetErr
 			}
-			return db.monitor.check(err)
+			return err
 		}
 	}
 }

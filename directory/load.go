@@ -69,6 +69,11 @@ func (s *State) reload() error {
 	if err := h.rooms.load(s.db); err != nil {
 		return err
 	}
+	installed, err := s.db.loadInstalled()
+	if err != nil {
+		return err
+	}
+	s.installed = installed
 	s.dumpVersion, s.lastRemoval = m.hash, m.applied
 	s.viewMu.Lock()
 	defer s.viewMu.Unlock()

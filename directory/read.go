@@ -184,6 +184,9 @@ func (s *State) checkOpen() error {
 	if s.failed != nil {
 		return covey.Errorf(covey.Unavailable, "directory has failed: %w", s.failed)
 	}
+	if s.pending > 0 && s.db.conn.AutocommitEnabled() { // the tables lack the latest commands until Recover
+		return covey.Errorf(covey.Unavailable, "directory has failed: SQLite rolled back %d commands", s.pending)
+	}
 	return nil
 }
 

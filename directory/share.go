@@ -136,7 +136,15 @@ func (s *Service) AllowedSenders(ctx context.Context, from covey.Address) ([]Acc
 	var delegates []Account
 	for _, owner := range owners {
 		for _, share := range s.SharesOf(owner.ID) {
-			if !share.SendAs || !s.enabled(owner) {
+			if !share.SendAs {
+				continue
+			}
+			for _, id := range []covey.AccountID{owner.ID, share.Delegate} {
+				if _, err := s.state.control(id, loginBlockName); err != nil { // enabled would take it for a block
+					return nil, err
+				}
+			}
+			if !s.enabled(owner) {
 				continue
 			}
 			a, err := s.ByID(ctx, share.Delegate)

@@ -279,19 +279,16 @@ func (s *State) swapFiles() error {
 func (s *State) Installed() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.checkOpen() != nil {
-		return nil
-	}
-	var meta []byte
-	err := s.db.query("SELECT meta FROM installed", nil, func(q *sqlite.Stmt) error {
+	return slices.Clone(s.installed)
+}
+
+func (db *database) loadInstalled() (meta []byte, err error) {
+	err = db.query("SELECT meta FROM installed", nil, func(q *sqlite.Stmt) error {
 		if n := q.ColumnLen(0); n > 0 {
 			meta = make([]byte, n)
 			q.ColumnBytes(0, meta)
 		}
 		return nil
 	})
-	if err != nil {
-		return nil
-	}
-	return meta
+	return meta, err
 }

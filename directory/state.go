@@ -88,6 +88,8 @@ type State struct {
 	dumpers     []*dumper // dumps in progress
 	dumpVersion uint64    // the running hash at some index since which only the head of a dump has changed
 
+	installed []byte // see Installed
+
 	lastRemoval uint64 // no account has become retained after this index
 
 	inspection inspect.Slot // the copy that is being checked or digested
@@ -317,17 +319,17 @@ func (s *State) applyOne(c seglog.Command) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	changes := cmd.changes()
+	s.preserve(changes) // first, because even a read can roll back the transaction
 	if s.pending > 0 && s.db.conn.AutocommitEnabled() {
 		return nil, s.commitLocked() // reports that the transaction was rolled back
 	}
 	if err := s.db.begin(); err != nil {
 		return nil, err
 	}
-	changes := cmd.changes()
-	s.preserve(changes)
 	endings := len(s.endings)
 	level := s.meta.level
-	result, err := cmd.apply(s)
+	result, err := applyChecked(s, cmd)
 	if _, moved := cmd.(MoveAccount); err == nil && !moved { // console sessions do not depend on the shard
 		err = s.endConsoleSessions(s.endings[endings:]...)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/option"
 )
@@ -33,7 +34,9 @@ func (h Hosting) Suspension(domain string, accounts ...covey.AccountID) (s Suspe
 		if id == 0 {
 			continue
 		}
-		if a, _ := h.Directory.state.byID(id); a != nil && a.Address.Domain != domain {
+		a, err := h.Directory.state.byID(id)
+		s.Active = s.Active || damage.Is(err) // sending cannot be undone
+		if a != nil && a.Address.Domain != domain {
 			h.addSuspension(&s, a.Address.Domain)
 		}
 	}

@@ -145,7 +145,7 @@ func TestCorruptPackFailsOnlyItsReads(t *testing.T) {
 	store.CorruptPack(1)
 	c := r.selected(t, "alice")
 	for _, command := range []string{"FETCH 1 BODY[]", "FETCH 1 ENVELOPE", "FETCH 1 (" + thunderbirdSync + ")", "SEARCH FROM alice", "MOVE 1 Trash", "RENAME INBOX Old"} {
-		if got := c.want("NO [SERVERBUG] Internal error", "%s", command); len(got) > 0 {
+		if got := c.want("NO [UNAVAILABLE] A database on the server is damaged", "%s", command); len(got) > 0 {
 			t.Errorf("%s: got %q", command, got)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/emersion/go-imap/v2"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -54,6 +55,9 @@ func reply(err error) *imap.Error {
 	}
 	if errors.Is(err, mailbox.ErrCrowded) {
 		return no(imap.ResponseCodeOverQuota, "Server disk is nearly full; delete mail from this account to store more")
+	}
+	if damage.Is(err) { // not CORRUPTION, because another replica or a repair will answer the retry
+		return no(imap.ResponseCodeUnavailable, "A database on the server is damaged, try again later")
 	}
 	switch covey.KindOf(err) {
 	case covey.Invalid:

@@ -15,6 +15,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/storage"
@@ -231,7 +232,7 @@ func (d *Describer) heading(t *leadership, id covey.BodyID) (h message.Heading, 
 		switch {
 		case errors.Is(err, covey.NotFound):
 			return h, false, nil
-		case errors.Is(err, covey.Corrupt):
+		case damage.IsBadItem(err):
 			return h, true, nil
 		}
 		return h, false, err

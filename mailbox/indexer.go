@@ -11,6 +11,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/job"
 	"github.com/covey-mail/covey/internal/message"
@@ -249,7 +250,7 @@ func (x *indexer) update(ctx context.Context, key accountKey, rebuild bool) erro
 		err = p.u.Commit(x.s.cfg.Now())
 	}
 	x.diskUsage += p.u.Size() - before // approximate; corrected by the next sweep
-	if errors.Is(err, covey.Corrupt) {
+	if damage.IsBadItem(err) {
 		err = errors.Join(err, index.Remove())
 	}
 	if err == nil && more {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/service/walk"
 )
 
@@ -60,7 +61,11 @@ func (w *waker) find(shard covey.ShardID, _ covey.AccountID) (page walk.Page, er
 func (w *waker) work(k walk.Key) walk.Attempt {
 	return func(ctx context.Context) error {
 		e := &w.n.engine
-		if a, err := e.directory.ByID(ctx, k.Account); err == nil && a.Migrating { // its UIDs are still assigned by the old server
+		a, err := e.directory.ByID(ctx, k.Account)
+		if damage.Is(err) {
+			return err
+		}
+		if err == nil && a.Migrating { // its UIDs are still assigned by the old server
 			return walk.ErrPostponed
 		}
 		moved, err := e.mailboxes.Account(k.Account, k.Shard, 0).Wake(ctx, time.Now())

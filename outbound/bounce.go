@@ -10,6 +10,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/outbound/report"
 	"github.com/covey-mail/covey/storage"
@@ -190,7 +191,7 @@ func (s *Service) composeReport(t *leaderTerm, m *storage.OutgoingMessage, msg r
 
 // isLost reports whether an error from reading a message is permanent.
 func isLost(err error) bool {
-	return errors.Is(err, covey.Corrupt) || errors.Is(err, covey.NotFound) || errors.Is(err, covey.Invalid)
+	return damage.IsBadItem(err) || errors.Is(err, covey.NotFound) || errors.Is(err, covey.Invalid)
 }
 
 // enhancedStatus returns the enhanced status code in a reply, or "" if it has none.

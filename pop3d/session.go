@@ -20,6 +20,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/relay"
 	"github.com/covey-mail/covey/internal/serve"
 	"github.com/covey-mail/covey/logon"
@@ -403,6 +404,9 @@ func replyFor(err error) *errReply {
 	case covey.Invalid:
 		return &errReply{text: "malformed request", violation: true}
 	case covey.Corrupt:
+		if damage.Is(err) {
+			return &errReply{code: "SYS/TEMP", text: "mailbox is damaged, try again later"}
+		}
 		return &errReply{code: "SYS/PERM", text: "message is corrupt"}
 	default:
 		return &errReply{code: "SYS/TEMP", text: "temporary failure, try again later"}

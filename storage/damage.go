@@ -2,10 +2,12 @@ package storage
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/damage"
+	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/sqlitefile"
 	"github.com/covey-mail/covey/storage/seglog"
 )
@@ -46,4 +48,70 @@ func applyChecked(m *machine, c seglog.Command) (r *Result, err error) {
 		}
 	}()
 	return m.apply(c)
+}
+
+// readChecked calls fn, which may panic after a failed read, like a command in applyChecked. It
+// reports whether fn has tried to change the database.
+func readChecked(t tables, fn func() error) (wrote bool, err error) {
+	d, ok := t.(*database)
+	if !ok {
+		return false, fn()
+	}
+	d.wrote = d.err != nil // what an earlier error has interrupted is unknown
+	defer func() {
+		if damage.Is(d.err) {
+			_ = recover()
+		}
+		d.trim()
+		wrote = d.wrote
+	}()
+	return false, fn()
+}
+
+// resumeAfterDamage makes a shard usable again after a read that changed nothing has met damage, and
+// reports whether it could. The caller must hold mu.
+//
+// A malformed page that SQLite itself finds leaves the open transaction readable, but unable to write
+// or commit. The next command then stops the shard.
+func resumeAfterDamage(s *shard) bool {
+	d := s.m.t.(*database)
+	if !damage.Is(d.err) || d.ioFailed || s.broken != nil {
+		return false
+	}
+	rolledBack := d.writing && d.conn.AutocommitEnabled()
+	if rolledBack {
+		return false
+	}
+	// A statement that was left in the middle of its rows would block checkpoints.
+	for sql := d.conn.CheckReset(); sql != ""; sql = d.conn.CheckReset() {
+		if _, err := d.conn.Prepare(sql); err != nil { // resets it
+			return false
+		}
+	}
+	d.err = nil
+	d.packs.err = nil
+	s.damagedReads.Add(1)
+	return true
+}
+
+// DamagedReads counts the reads of r that have failed on a damaged page or row without stopping the
+// shard. A caller that ignores read errors must discard its result if the count has changed meanwhile.
+func DamagedReads(r Reader) uint64 {
+	s, ok := r.(*shard)
+	if !ok {
+		return 0
+	}
+	return s.damagedReads.Load()
+}
+
+// checkSummary marks and reports the error of a reader that could not decode a message's summary, and
+// returns any other error unchanged. Nothing else notices such a row in a database without checksums.
+func (report damageMonitor) checkSummary(m *Message, err error) error {
+	if m.Summary == nil || !errors.Is(err, covey.Corrupt) {
+		return err
+	}
+	if _, decodeErr := message.Decode(m.Summary); decodeErr == nil {
+		return err
+	}
+	return report.check(fmt.Errorf("summary of body %d: %w", m.Body, err))
 }

@@ -22,7 +22,7 @@ func poll[T any](s *shard, last *emptyPoll, whole bool, query func() []T) []T {
 		return nil
 	}
 	list := query()
-	if whole && len(list) == 0 {
+	if whole && len(list) == 0 && s.m.t.firstError() == nil {
 		*last = current
 	}
 	return list

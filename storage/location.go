@@ -127,6 +127,9 @@ func (s *shard) LiveSince(mark LiveMark) (changes map[uint64]Usage, next LiveMar
 		default:
 			return covey.Errorf(covey.Conflict, "shard %d no longer has the changes to its usage", s.cfg.Shard)
 		}
+		if err := s.m.t.firstError(); err != nil {
+			return err
+		}
 		next = LiveMark{&usage{}}
 		c.mark = next
 		return nil

@@ -76,18 +76,6 @@ func (r packReader) check(ctx context.Context, v *violations) {
 	}
 }
 
-// recheck reads the suspect pack again, which fails unless that pack has been dropped since.
-func (r packReader) recheck() {
-	id := r.d.packs.suspect
-	if id == 0 {
-		return
-	}
-	r.d.packs.suspect = 0
-	for q := r.d.query("SELECT mailbox, first, last FROM pack WHERE id = ?+0").int(int64(id)); q.next(); {
-		r.checkSlots(id, covey.MailboxID(q.intAt(0)), UIDRange{covey.UID(q.intAt(1)), covey.UID(q.intAt(2))})
-	}
-}
-
 func (r packReader) checkSlots(id packID, box covey.MailboxID, uids UIDRange) {
 	q := r.d.query("SELECT uid, body, prefix_size FROM message WHERE mailbox = ?+0 AND uid BETWEEN ?+0 AND ?+0").uidRange(box, uids)
 	for q.next() {

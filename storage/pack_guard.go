@@ -1,15 +1,15 @@
 package storage
 
 import (
-	"errors"
 	"math"
 
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/pagesize"
 )
 
 // CheckPacksFor returns ErrCorruptPack if cmd copies, moves or retains a message whose pack is corrupt
-// in r, and otherwise nil. Applying the command would stop that replica, again after every restart, so
-// it should not be proposed.
+// in r, another covey.Corrupt if it meets a damaged page, and otherwise nil. Applying the command would
+// stop that replica, again after every restart, so it should not be proposed.
 func CheckPacksFor(r Reader, cmd Command) error {
 	s, ok := r.(*shard)
 	if !ok || s.reopen == nil || !needsPrefixes(cmd) {
@@ -21,7 +21,7 @@ func CheckPacksFor(r Reader, cmd Command) error {
 	for i := 0; i < len(spans) && err == nil; i++ {
 		err = u.readPacked(spans[i])
 	}
-	if errors.Is(err, ErrCorruptPack) {
+	if damage.Is(err) {
 		return err
 	}
 	return nil // the command reports any other error

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,8 +24,6 @@ type packState struct {
 	loads   int   // number of packs decoded
 	changes int   // number of times that packs were replaced
 	err     error // the first failure since takeError; unlike database.err, it leaves the database usable
-
-	suspect packID // the first pack that a read found corrupt, which each pass of a Packer reports
 
 	traceRequests map[covey.AccountID]bool // see traceAccounts
 }
@@ -54,13 +51,17 @@ func (r packReader) fail(id packID, cause error) {
 	if r.d.packs.err != nil || r.d.err != nil { // after a database error, every row seems to be missing
 		return
 	}
+	r.d.packs.err = r.d.monitor.check(covey.Errorf(covey.Corrupt, "%w: %s: %v", ErrCorruptPack, r.describe(id), cause))
+}
+
+// describe names a pack and its messages for an operator.
+func (r packReader) describe(id packID) string {
 	where := fmt.Sprintf("pack %d", id)
 	q := r.d.query("SELECT account, name, first, last FROM pack JOIN mailbox ON mailbox.id = pack.mailbox WHERE pack.id = ?+0").int(int64(id))
 	for q.next() {
 		where += fmt.Sprintf(" (account id:%d, folder %q, UIDs %d to %d)", q.intAt(0), q.textAt(1), q.intAt(2), q.intAt(3))
 	}
-	r.d.packs.suspect = cmp.Or(r.d.packs.suspect, id)
-	r.d.packs.err = r.d.monitor.check(covey.Errorf(covey.Corrupt, "%w: %s: %v", ErrCorruptPack, where, cause))
+	return where
 }
 
 func (r packReader) load(id packID) *pack.Pack {

@@ -18,7 +18,7 @@ func (plan packPlan) store(p *pack.Pack, data []byte) bool {
 		return false
 	}
 	replaced := plan.replacedPacks()
-	if d.packs.err != nil {
+	if d.packs.err != nil || d.err != nil {
 		return false
 	}
 	if len(p.Slots) > 0 {

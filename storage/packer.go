@@ -50,7 +50,6 @@ type packStage int
 
 const (
 	startingPass packStage = iota
-	rechecking
 	storingRequests
 	packingMailboxes
 	rewritingPacks
@@ -81,7 +80,7 @@ func (p *Packer) Progress() (percent, packedMessages int) {
 
 // Step writes at most one pack, and reports whether the pass has ended. It has the same errors as
 // Convert, and may be called again after them. It skips corrupt packs, and then ends the pass with
-// ErrCorruptPack, as it does if a query has found one.
+// ErrCorruptPack.
 func (p *Packer) Step() (done bool, err error) {
 	u, err := newUpkeep(p.state)
 	if err != nil {
@@ -93,13 +92,6 @@ func (p *Packer) Step() (done bool, err error) {
 		if err := u.commit(); err != nil {
 			return false, err
 		}
-		p.stage++
-	case rechecking:
-		err := u.read(func(d *database) { packReader{d}.recheck() })
-		if err != nil && !errors.Is(err, ErrCorruptPack) {
-			return false, err
-		}
-		p.corrupt = err
 		p.stage++
 	case storingRequests:
 		return false, u.write(func(d *database) int {

@@ -478,20 +478,3 @@ func TestDeletingDraftReadsNoOtherPrefix(t *testing.T) {
 	defer CorruptPacks(p.s)()
 	p.apply(Expunge{Account: 1, Mailbox: 1, UIDs: []UIDRange{{41, 41}}, Retain: Retention{Time: noon}})
 }
-
-func TestPassReportsPackThatAQueryFoundCorrupt(t *testing.T) {
-	t.Parallel()
-	p := newPackedShard(t, 64)
-	p.pack(PackOptions{}, 64)
-	repair := CorruptPacks(p.s)
-	if _, err := p.query(p.s, Query{Mailbox: 1}); !errors.Is(err, ErrCorruptPack) {
-		t.Fatalf("the query returned %v", err)
-	}
-	for range 2 {
-		if err := p.tryPack(PackOptions{}); !errors.Is(err, ErrCorruptPack) || !strings.Contains(err.Error(), `account id:1, folder "INBOX"`) {
-			t.Errorf("got %v, want the corrupt pack and its folder", err)
-		}
-	}
-	repair()
-	p.pack(PackOptions{}, 64)
-}

@@ -156,7 +156,8 @@ type shard struct {
 
 	reopen func() (*machine, error) // loads the last committed state; nil for an in-memory shard
 
-	filtered atomic.Pointer[filteredSet] // m.filtered, readable without mu
+	filtered     atomic.Pointer[filteredSet] // m.filtered, readable without mu
+	damagedReads atomic.Uint64               // see DamagedReads
 
 	copies    snapshot.Copies // snapshots being read by other nodes
 	restoring *restorer       // the restore in progress, or nil
@@ -411,17 +412,20 @@ func (s *shard) Check(ctx context.Context) []error {
 }
 
 // read runs fn with the shard locked. A database error takes precedence over the error from fn.
+// The shard outlives damage, so fn must cache nothing once tables.firstError is set.
 func (s *shard) read(fn func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.broken != nil {
 		return s.broken
 	}
-	err := fn()
-	s.m.t.trim()
+	wrote, err := readChecked(s.m.t, fn)
 	if f := s.m.t.firstError(); f != nil {
-		s.broken = fmt.Errorf("read shard %d: %w", s.cfg.Shard, f)
-		return s.broken
+		err = fmt.Errorf("read shard %d: %w", s.cfg.Shard, f)
+		if wrote || !resumeAfterDamage(s) {
+			s.broken = err
+		}
+		return err
 	}
 	if f := takePackError(s.m.t); f != nil {
 		return fmt.Errorf("read shard %d: %w", s.cfg.Shard, f)
@@ -556,7 +560,7 @@ func (s *shard) Messages(ctx context.Context, q Query, fn func(*Message) error) 
 		}
 		for i := range list {
 			if err := fn(&list[i]); err != nil {
-				return err
+				return damageMonitor(s.cfg.Damaged).checkSummary(&list[i], err)
 			}
 		}
 	}

@@ -156,6 +156,7 @@ func (d *database) commitTransaction() {
 // syncs both; with synchronous = NORMAL, this is the only time SQLite syncs. While a snapshot is
 // copying the database file, checkpoint only syncs the WAL.
 func (d *database) checkpoint() {
+	d.wrote = true
 	if d.source.Copying() {
 		err := d.source.SyncLog()
 		d.ioFailed = d.ioFailed || err != nil

@@ -100,7 +100,9 @@ func (d *database) scanMailbox(q statement) *mailbox {
 		Recent: covey.UID(q.intAt(15)),
 	}, runs: uint32(q.intAt(13)), horizon: covey.ModSeq(q.intAt(14)), indexedSince: covey.ModSeq(q.intAt(16))}
 	mb.changeLog.from = mb.HighestModSeq
-	d.cacheMailbox(mb)
+	if d.err == nil {
+		d.cacheMailbox(mb)
+	}
 	return mb
 }
 
@@ -220,6 +222,9 @@ func (d *database) unsubscribe(id covey.AccountID, name string) {
 // trim evicts arbitrary unmodified rows when a cache is over its limit. Modified (dirty) mailboxes
 // stay cached until the next commit.
 func (d *database) trim() {
+	if d.err != nil {
+		return // pending rows cannot be written, so their accounts must stay cached
+	}
 	if len(d.boxes) > d.maxMailboxes+len(d.dirty) {
 		for id, mb := range d.boxes {
 			if !mb.dirty {

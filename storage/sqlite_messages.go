@@ -114,7 +114,7 @@ func (d *database) messages(in *span, limit int) []Message {
 				continue
 			}
 			row := d.scanMessage(q, in)
-			if in.cache && in.since == 0 && uid >= in.cacheFrom && d.packs.err == nil {
+			if in.cache && in.since == 0 && uid >= in.cacheFrom && d.packs.err == nil && d.err == nil {
 				d.cacheMessage(in, row)
 			}
 			list = append(list, in.requested(row.Message))

@@ -25,6 +25,10 @@ type pendingRows struct {
 // flushPending writes the pending rows. It must be called before any statement that does more than
 // access a single row by key.
 func (d *database) flushPending() {
+	if d.err != nil {
+		return // the rows stay pending, in case only a read has failed
+	}
+	wrote := d.wrote
 	f := &d.pending
 	slices.SortFunc(f.accounts, func(a, b *account) int { return cmp.Compare(a.id, b.id) })
 	for _, a := range f.accounts {
@@ -53,6 +57,7 @@ func (d *database) flushPending() {
 	clear(f.mailboxes)
 	clear(f.subscriptions)
 	f.accounts, f.mailboxes, f.subscriptions = f.accounts[:0], f.mailboxes[:0], f.subscriptions[:0]
+	d.wrote = wrote || d.err != nil // readers flush too, and a complete flush leaves nothing half done
 }
 
 // idsPerPage is the number of IDs in one page of an accountSet.

@@ -32,6 +32,7 @@ func (d *database) query(sql string) statement {
 
 // change prepares a write statement, beginning a transaction if none is open.
 func (d *database) change(sql string) statement {
+	d.wrote = true
 	if !d.writing && d.err == nil {
 		d.writing = true
 		d.query("BEGIN IMMEDIATE").run()

@@ -95,7 +95,9 @@ func (m *machine) uidIndex(id covey.MailboxID) *uidIndex {
 	r := m.uidIndexes.byMailbox[id]
 	if r == nil {
 		r = &uidIndex{uids: m.uids(id)}
-		m.uidIndexes.put(id, r)
+		if m.t.firstError() == nil {
+			m.uidIndexes.put(id, r)
+		}
 	}
 	return r
 }

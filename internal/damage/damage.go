@@ -29,3 +29,8 @@ func Is(err error) bool {
 	_, ok := errors.AsType[marked](err)
 	return ok
 }
+
+// IsBadItem reports whether err means that one item, such as a message or a script, is itself corrupt,
+// so that a caller may skip or discard it. A damaged database says nothing about the items in it: they
+// can be read again after its repair.
+func IsBadItem(err error) bool { return errors.Is(err, covey.Corrupt) && !Is(err) }

@@ -31,22 +31,20 @@ func (s *Shards) ProposeAll(ctx context.Context, id covey.ShardID, cmds []storag
 		}
 	}
 	results := make([]*storage.Result, 0, len(cmds))
-	var failed, noSpace error
+	var failed, rejected error
 	encoded := func(yield func([]byte) bool) {
 		frame := s.frames.Get(storage.ChunkSize)
 		defer s.frames.Put(frame)
 		for _, cmd := range cmds {
 			if storage.PayloadSize(cmd) > 0 && s.cfg.Space != nil {
-				if noSpace = s.cfg.Space(id); noSpace != nil {
+				if rejected = s.cfg.Space(id); rejected != nil {
 					return
 				}
 			}
 			*frame = storage.AppendEncoded((*frame)[:0], cmd)
-			command := *frame
-			if s.cfg.Sort != nil {
-				command = s.cfg.Sort(id, command)
-			}
-			if !yield(command) {
+			var command []byte
+			command, rejected = s.sort(id, *frame)
+			if rejected != nil || !yield(command) {
 				return
 			}
 		}
@@ -65,8 +63,8 @@ func (s *Shards) ProposeAll(ctx context.Context, id covey.ShardID, cmds []storag
 		results, failed = append(results, &storage.Result{Err: err}), cmp.Or(failed, err)
 	})
 	for len(results) < len(cmds) {
-		err := cmp.Or(noSpace, covey.Errorf(covey.Unavailable, "shard %d: not proposed, because an earlier command failed", id))
+		err := cmp.Or(rejected, covey.Errorf(covey.Unavailable, "shard %d: not proposed, because an earlier command failed", id))
 		results = append(results, &storage.Result{Err: err})
 	}
-	return results, cmp.Or(failed, noSpace)
+	return results, cmp.Or(failed, rejected)
 }

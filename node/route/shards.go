@@ -90,6 +90,24 @@ func (s *Shards) checkPacks(id covey.ShardID, cmd storage.Command) error {
 	return storage.CheckPacksFor(r, cmd)
 }
 
+// sort calls Config.Sort, which skips the filters and lists that it cannot read. If the cause may be a
+// damaged database, the message must wait for another leader instead of being filed without them.
+func (s *Shards) sort(id covey.ShardID, command []byte) ([]byte, error) {
+	if s.cfg.Sort == nil {
+		return command, nil
+	}
+	var r storage.Reader
+	if s.cfg.Local != nil {
+		r, _ = s.cfg.Local(id)
+	}
+	before := storage.DamagedReads(r)
+	command = s.cfg.Sort(id, command)
+	if storage.DamagedReads(r) != before {
+		return nil, covey.Errorf(covey.Unavailable, "cannot apply mail filters: the database of shard %d is damaged", id)
+	}
+	return command, nil
+}
+
 // ProposeOnce implements mailbox.Shards. The local replica forwards the command to the leader. A
 // command that definitely was not applied is retried for up to Patience, as long as the shard has a
 // leader or may soon elect one.
@@ -196,8 +214,9 @@ func (s *Shards) propose(ctx context.Context, id covey.ShardID, frame []byte) (*
 	if err := s.cfg.Admit(ctx, id); err != nil {
 		return nil, err
 	}
-	if s.cfg.Sort != nil {
-		frame = s.cfg.Sort(id, frame)
+	frame, err := s.sort(id, frame)
+	if err != nil {
+		return nil, err
 	}
 	v, err := s.cfg.Groups.Propose(ctx, id, frame)
 	if errors.Is(err, replica.ErrNotLeading) || errors.Is(err, covey.NotFound) {

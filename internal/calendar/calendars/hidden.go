@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/damage"
 )
 
 // maxCachedVersions limits the hiddenCache to about 5 MB.
@@ -74,7 +75,7 @@ func (c *Calendar) hides(ctx context.Context, e *collection.Entry) (bool, error)
 	if err == nil {
 		hidden, err = c.learnHidden(ctx, o)
 	}
-	if errors.Is(err, covey.Corrupt) || errors.Is(err, collection.ErrNoObject) {
+	if damage.IsBadItem(err) || errors.Is(err, collection.ErrNoObject) {
 		return false, nil
 	}
 	return hidden, err
@@ -93,7 +94,7 @@ func (c *Calendar) tombstoneHidden(ctx context.Context, list []*collection.Entry
 		_, err := c.learnHidden(ctx, o)
 		return err
 	})
-	if err != nil && !errors.Is(err, covey.Corrupt) {
+	if err != nil && !damage.IsBadItem(err) {
 		return nil, err
 	}
 	for i, e := range list {

@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/damage"
 )
 
 // An AlarmQuery selects the occurrences whose alarms are wanted.
@@ -57,7 +58,7 @@ func (u *User) EachAlarmed(ctx context.Context, q AlarmQuery, fn func(Alarmed)) 
 				continue
 			}
 			err := u.alarmedIn(ctx, c, e, q, fn)
-			unusable := errors.Is(err, collection.ErrNoObject) || errors.Is(err, covey.Corrupt) || errors.Is(err, covey.Invalid)
+			unusable := errors.Is(err, collection.ErrNoObject) || damage.IsBadItem(err) || errors.Is(err, covey.Invalid)
 			if err != nil && !unusable {
 				return err
 			}

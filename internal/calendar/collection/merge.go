@@ -8,6 +8,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/calendar/booking"
+	"github.com/covey-mail/covey/internal/damage"
 )
 
 // MergeOptions are the settings of Store.Merge. The zero value adds what is missing.
@@ -135,7 +136,7 @@ func (m *merge) replaces(source, current *Entry) bool {
 func concernsOneEntry(err error) bool {
 	kind := covey.KindOf(err)
 	rejected := errors.Is(err, ErrComponent) || errors.Is(err, booking.ErrRefused)
-	return kind == covey.Corrupt || kind == covey.NotFound || kind == covey.Limit || rejected
+	return damage.IsBadItem(err) || kind == covey.NotFound || kind == covey.Limit || rejected
 }
 
 func (m *merge) record(r Merged) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/calendar/booking"
 	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/storage"
 )
 
@@ -34,7 +35,7 @@ func (s *Store) guardRoom(ctx context.Context, calendars []*Collection, w *write
 		return nil
 	}
 	r, err := RoomOf(ctx, calendars)
-	if errors.Is(err, covey.Corrupt) { // admit then closes the default calendar, and a user still needs the others
+	if damage.IsBadItem(err) { // admit then closes the default calendar, and a user still needs the others
 		return nil
 	}
 	if err != nil || r.Address.IsZero() {
@@ -60,7 +61,7 @@ func (s *Store) checkBooking(ctx context.Context, r *Room, w *write) (err error)
 	}
 	if v.replaced.live() {
 		before, err = s.ReadVersion(ctx, v.replaced)
-		if err != nil && !errors.Is(err, covey.Corrupt) {
+		if err != nil && !damage.IsBadItem(err) {
 			return err
 		}
 	}

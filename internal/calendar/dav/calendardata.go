@@ -2,12 +2,11 @@ package dav
 
 import (
 	"cmp"
-	"errors"
 	"strings"
 
-	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/ical"
+	"github.com/covey-mail/covey/internal/damage"
 )
 
 func parseTimeZone(text string) (ical.TimeZone, error) {
@@ -31,7 +30,7 @@ func floatingZone(q *request, r *resource) (ical.TimeZone, error) {
 	p, err := q.properties(r)
 	if err == nil {
 		zone, _ = parseTimeZone(p.TimeZone) // most calendars have none
-	} else if !errors.Is(err, covey.Corrupt) {
+	} else if !damage.IsBadItem(err) {
 		return zone, err
 	}
 	r.folder.zone = &zone

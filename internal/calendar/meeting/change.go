@@ -13,6 +13,7 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 )
 
@@ -131,7 +132,7 @@ func (s *Service) applyPlain(ctx context.Context, store *collection.Store, c Cha
 	condition := func(current *collection.Entry) bool {
 		if current != nil && c.Key.Kind == collection.Calendar {
 			data, err := store.Version(ctx, current)
-			damaged := errors.Is(err, covey.Corrupt) // the user must be able to get rid of it
+			damaged := damage.IsBadItem(err) // the user must be able to get rid of it
 			meeting = hasOrganizer(data) || err != nil && !damaged
 		}
 		return !meeting && c.holds(current)

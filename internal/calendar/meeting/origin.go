@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/damage"
 )
 
 // inherit prefers the bindings of an earlier object to today's. Those of the stored version come first.
@@ -107,7 +108,7 @@ func deletedVersion(ctx context.Context, store *collection.Store, uid string, li
 		return deletedObject{}, nil
 	}
 	o, err := store.ReadVersion(ctx, found.Entry)
-	if errors.Is(err, covey.NotFound) || errors.Is(err, covey.Corrupt) {
+	if errors.Is(err, covey.NotFound) || damage.IsBadItem(err) {
 		return deletedObject{}, nil // the client may have the only good copy
 	}
 	if err != nil {

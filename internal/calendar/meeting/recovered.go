@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/textclean"
 )
 
@@ -59,7 +59,7 @@ func (s *Service) eachRecovered(ctx context.Context, store *collection.Store, ow
 			}
 			switch {
 			case errors.Is(err, collection.ErrNoObject), errors.Is(err, collection.ErrCondition): // changed meanwhile
-			case errors.Is(err, covey.Corrupt): // one must not hide the rest
+			case damage.IsBadItem(err): // one must not hide the rest
 			case err != nil:
 				return found, err
 			case m != nil:

@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/i18n"
 )
@@ -27,7 +28,7 @@ func (s *Service) isRoom(ctx context.Context, store *collection.Store, owner dir
 	}
 	want := mark()
 	room, err := store.Room(ctx)
-	if errors.Is(err, covey.Corrupt) && want.IsZero() { // as in overtaken
+	if damage.IsBadItem(err) && want.IsZero() { // as in overtaken
 		return false, nil
 	}
 	if err != nil || room.Address == want {
@@ -141,7 +142,7 @@ func (d roomDesk) reconsider(ctx context.Context, a *arrival) error {
 			remaining--
 			_, err = d.answer(ctx, other, other.old)
 		}
-		if err != nil && !errors.Is(err, covey.Invalid) && !errors.Is(err, covey.Corrupt) {
+		if err != nil && !errors.Is(err, covey.Invalid) && !damage.IsBadItem(err) {
 			return err
 		}
 	}

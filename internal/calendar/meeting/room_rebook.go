@@ -12,6 +12,7 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 )
 
@@ -82,7 +83,7 @@ func (s *Service) eachUpcoming(ctx context.Context, calendars []*collection.Coll
 			}
 			err := withMeeting(ctx, s.cfg.Memory.changes, c, e, fn)
 			kind := covey.KindOf(err)
-			if err != nil && !errors.Is(err, collection.ErrNoObject) && kind != covey.Corrupt && kind != covey.Invalid {
+			if err != nil && !errors.Is(err, collection.ErrNoObject) && !damage.IsBadItem(err) && kind != covey.Invalid {
 				return err
 			}
 		}

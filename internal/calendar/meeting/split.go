@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/ical"
 	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 )
 
@@ -131,7 +132,7 @@ func (s *Service) earlierPart(ctx context.Context, a *arrival, who author) (foun
 		}
 		budget -= p.Size
 		other, err := s.withPart(ctx, *a, p, who)
-		if errors.Is(err, covey.Invalid) || errors.Is(err, covey.Corrupt) {
+		if errors.Is(err, covey.Invalid) || damage.IsBadItem(err) {
 			continue
 		} else if err != nil {
 			return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/damage"
 )
 
 const (
@@ -30,7 +31,7 @@ var errTooManySplits = errors.New("too many splits")
 // could file it anyway.
 func (s *Service) admitSplit(ctx context.Context, a *arrival, who author) (bool, error) {
 	welcome, err := s.filesUnasked(ctx, a, who)
-	if err != nil && !errors.Is(err, covey.Corrupt) {
+	if err != nil && !damage.IsBadItem(err) {
 		return false, err
 	}
 	if welcome {
@@ -44,7 +45,7 @@ func (s *Service) admitSplit(ctx context.Context, a *arrival, who author) (bool,
 	switch {
 	case errors.Is(err, errTooManySplits):
 		return false, nil
-	case errors.Is(err, covey.Corrupt), errors.Is(err, covey.Limit): // damaged or full properties must not end a series
+	case damage.IsBadItem(err), errors.Is(err, covey.Limit): // damaged or full properties must not end a series
 		return true, nil
 	}
 	return err == nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/itip"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 )
 
@@ -41,7 +42,7 @@ func (a *arrival) overtaken(ctx context.Context, who author) (bool, error) {
 		return false, err
 	}
 	p, err := c.Properties(ctx)
-	if errors.Is(err, covey.Corrupt) { // which must not stop all updates
+	if damage.IsBadItem(err) { // which must not stop all updates
 		return false, nil
 	}
 	_, rest, found := strings.Cut(p.Other[unfiledKey], unfiledPrefix(a, who))

@@ -16,6 +16,7 @@ import (
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/imip"
 	"github.com/covey-mail/covey/internal/calendar/meeting"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/service/walk"
 	"github.com/covey-mail/covey/mailbox"
@@ -175,8 +176,10 @@ func (r *Receiver) process(ctx context.Context, k walk.Key, group []marker) (int
 
 func mayApplyLater(err error) bool {
 	switch covey.KindOf(err) {
-	case covey.Invalid, covey.TooBig, covey.Limit, covey.Corrupt, covey.Denied:
+	case covey.Invalid, covey.TooBig, covey.Limit, covey.Denied:
 		return false
+	case covey.Corrupt:
+		return damage.Is(err)
 	case covey.NotFound: // the message or the account, unless the event was moved just now
 		return errors.Is(err, collection.ErrNoObject) || errors.Is(err, collection.ErrNoCollection)
 	}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/calendar/collection"
 	"github.com/covey-mail/covey/internal/calendar/meeting"
+	"github.com/covey-mail/covey/internal/damage"
 )
 
 // checkRoom sets im.isRoom.
@@ -15,7 +15,7 @@ func (im *importer) checkRoom(ctx context.Context) error {
 		return nil
 	}
 	room, err := im.store.Room(ctx)
-	if errors.Is(err, covey.Corrupt) { // the other collections can still be imported
+	if damage.IsBadItem(err) { // the other collections can still be imported
 		return nil
 	}
 	im.isRoom = err == nil && !room.Address.IsZero()

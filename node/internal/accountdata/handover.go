@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/feature"
 	"github.com/covey-mail/covey/internal/wire"
 	"github.com/covey-mail/covey/node/cluster"
@@ -48,7 +48,7 @@ func (s *Service) EndVacation(ctx context.Context, a directory.Account) error {
 	user := s.user(a)
 	mail := s.cfg.Mailboxes.Account(a.ID, a.Shard, 0)
 	v, err := user.Vacation(ctx)
-	if errors.Is(err, covey.Corrupt) {
+	if damage.IsBadItem(err) {
 		err = s.DropFilterRecord(ctx, a, rules.VacationKey)
 	} else if err == nil && v.On {
 		err = user.UpdateVacation(ctx, func(stored *rules.Vacation) error {
@@ -69,7 +69,7 @@ func (s *Service) EndFilters(ctx context.Context, a directory.Account) error {
 	}
 	user := s.user(a)
 	err := user.DisableFilters(ctx)
-	if errors.Is(err, covey.Corrupt) { // unreadable filters must not keep the account from returning
+	if damage.IsBadItem(err) { // unreadable filters must not keep the account from returning
 		err = s.DropFilterRecord(ctx, a, rules.FiltersKey)
 		if err == nil {
 			err = user.DisableFilters(ctx)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/message"
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/rawheader"
@@ -49,7 +50,7 @@ func dropCommand(draft storage.Retained, messageID string, records []storage.Rec
 // significant filters out the errors of an autosave that has just changed, and of a draft that is
 // gone or unreadable. They must not prevent a purge.
 func significant(err error) error {
-	if errors.Is(err, covey.Conflict) || errors.Is(err, covey.NotFound) || errors.Is(err, covey.Corrupt) {
+	if errors.Is(err, covey.Conflict) || errors.Is(err, covey.NotFound) || damage.IsBadItem(err) {
 		return nil
 	}
 	return err

@@ -6,7 +6,6 @@ package secure
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/covey-mail/covey/account"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/calendar/collection"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/fixedtext"
 	"github.com/covey-mail/covey/internal/textclean"
 	"github.com/covey-mail/covey/mailbox"
@@ -184,7 +184,7 @@ func describeScripts(ctx context.Context, user *account.User, activated time.Tim
 		s := setting(admin.SettingScript, script.Name, time.Time{})
 		if s.Off = !script.Active && !slices.Contains(running, script.Name); !s.Off {
 			src, err := user.Script(ctx, script.Name)
-			if errors.Is(err, covey.Corrupt) {
+			if damage.IsBadItem(err) {
 				src = []byte("(corrupt)")
 			} else if err != nil {
 				return nil, err

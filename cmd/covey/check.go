@@ -19,19 +19,26 @@ type checkCmd struct {
 	dataFlags
 	Cluster  bool `help:"Instead of checking the data directory, compare the replicas of every shard with each other. Requires a running node."`
 	Contents bool `help:"With --cluster, compare what the replicas have stored, and not only which commands they have applied. Reads every database."`
+
+	RebuildPacks bool `help:"Before the check, rebuild corrupt packs of message headers from the messages. Requires a stopped node, and skips shards that have another replica."`
 }
 
 // Help implements kong.HelpProvider.
 func (checkCmd) Help() string {
 	return `A running node checks a temporary copy of each database, and keeps serving mail. If there is no disk space for a copy, it warns, and the shard pauses while its database is checked.
 
---contents needs space for such a copy on every node. The exit status is 1 if replicas differ or one could not be compared, except that a node with an older version is only reported as not compared.`
+--contents needs space for such a copy on every node. The exit status is 1 if replicas differ or one could not be compared, except that a node with an older version is only reported as not compared.
+
+--rebuild-packs cannot recover the header fields that Covey added on delivery, such as Return-Path. It may need free space of three times the size of a shard's database.`
 }
 
 // Validate is called by kong.
 func (c *checkCmd) Validate() error {
 	if c.Contents && !c.Cluster {
 		return errors.New("--contents requires --cluster")
+	}
+	if c.RebuildPacks && c.Cluster {
+		return errors.New("--rebuild-packs cannot be used with --cluster")
 	}
 	return nil
 }
@@ -51,6 +58,11 @@ func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("data directory %s does not exist", dir)
 	}
+	if c.RebuildPacks {
+		if err := rebuildPacks(ctx, io, dir); err != nil {
+			return err
+		}
+	}
 	res, err := c.check(ctx, dir)
 	if err != nil {
 		return err
@@ -69,6 +81,17 @@ func (c *checkCmd) Run(ctx context.Context, io stdio) error {
 		}
 	}
 	return checkError(res)
+}
+
+func rebuildPacks(ctx context.Context, io stdio, dir string) error {
+	notes, err := node.RebuildPacks(ctx, dir)
+	for _, note := range notes {
+		io.warn("%s", note)
+	}
+	if errors.Is(err, node.ErrLocked) {
+		return errors.New("--rebuild-packs requires a stopped node: stop it and retry")
+	}
+	return err
 }
 
 // checkError returns nil only if everything was checked and found intact.

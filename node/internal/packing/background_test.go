@@ -189,7 +189,7 @@ func TestCorruptPackIsReportedBetweenRarePasses(t *testing.T) {
 		sh.passErr = storage.ErrCorruptPack
 		f.start()
 		f.wait(time.Hour)
-		if err := f.recorder.Stats().Failing; err == nil || !strings.Contains(err.Error(), "covey node replace") {
+		if err := f.recorder.Stats().Failing; err == nil || !strings.Contains(err.Error(), "covey check --rebuild-packs") {
 			t.Errorf("the job's error is %v, want one that names the repair", err)
 		}
 	})

@@ -43,7 +43,7 @@ func TestPackNowSkipsTroubledShards(t *testing.T) {
 		f.add(3).err = errBroken
 		f.after(time.Second, func() { delete(f.replicas, 3) })
 		healthy := f.add(4)
-		wantSkipped(t, f.packNow(t.Context()), "shard 1 was not completely packed: being copied", "covey node replace")
+		wantSkipped(t, f.packNow(t.Context()), "shard 1 was not completely packed: being copied", "covey check --rebuild-packs")
 		healthy.want(100, 100)
 	})
 }

@@ -12,6 +12,6 @@ func WithRepair(err error) error {
 	if !errors.Is(err, storage.ErrCorruptPack) {
 		return err
 	}
-	return fmt.Errorf("%w; if another node has this shard, join this node again with an empty data directory "+
-		"and run `covey node replace OLD NEW`; otherwise restore a backup with `covey restore`", err)
+	return fmt.Errorf("%w; if another node has this shard, Covey repairs it from there (see `covey status`); "+
+		"otherwise stop the node and run `covey check --rebuild-packs`, or restore a backup with `covey restore`", err)
 }

@@ -37,9 +37,14 @@ func (c Config) staged(path string) Config {
 	return c
 }
 
-// applyChecked is machine.apply, but also fails if the command has read a corrupt pack. After a failed
+// A damageGuard runs a shard's commands and reads, and decides whether the shard outlives the damage that
+// they meet. The caller of its methods must hold mu.
+type damageGuard struct{ s *shard }
+
+// apply is machine.apply, but also fails if the command has read a corrupt pack. After a failed
 // read, rows seem to be missing, so the command may panic. The failed read is then the error.
-func applyChecked(m *machine, c seglog.Command) (r *Result, err error) {
+func (g damageGuard) apply(c seglog.Command) (r *Result, err error) {
+	m := g.s.m
 	defer func() {
 		cause := cmp.Or(m.t.firstError(), takePackError(m.t))
 		if damage.Is(cause) {
@@ -50,10 +55,10 @@ func applyChecked(m *machine, c seglog.Command) (r *Result, err error) {
 	return m.apply(c)
 }
 
-// readChecked calls fn, which may panic after a failed read, like a command in applyChecked. It
+// read calls fn, which may panic after a failed read, like a command. It
 // reports whether fn has tried to change the database.
-func readChecked(t tables, fn func() error) (wrote bool, err error) {
-	d, ok := t.(*database)
+func (g damageGuard) read(fn func() error) (wrote bool, err error) {
+	d, ok := g.s.m.t.(*database)
 	if !ok {
 		return false, fn()
 	}
@@ -68,12 +73,13 @@ func readChecked(t tables, fn func() error) (wrote bool, err error) {
 	return false, fn()
 }
 
-// resumeAfterDamage makes a shard usable again after a read that changed nothing has met damage, and
-// reports whether it could. The caller must hold mu.
+// resume makes the shard usable again after a read that changed nothing has met damage, and
+// reports whether it could.
 //
 // A malformed page that SQLite itself finds leaves the open transaction readable, but unable to write
 // or commit. The next command then stops the shard.
-func resumeAfterDamage(s *shard) bool {
+func (g damageGuard) resume() bool {
+	s := g.s
 	d := s.m.t.(*database)
 	if !damage.Is(d.err) || d.ioFailed || s.broken != nil {
 		return false

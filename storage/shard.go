@@ -237,7 +237,7 @@ func (s *shard) applyOne(c seglog.Command) (*Result, []touch, []newMail) {
 	if s.commands == 0 {
 		s.firstUncommitted = s.cfg.Clock()
 	}
-	r, err := applyChecked(s.m, c)
+	r, err := damageGuard{s}.apply(c)
 	s.commands++
 	s.entries++
 	if err == nil {
@@ -419,10 +419,11 @@ func (s *shard) read(fn func() error) error {
 	if s.broken != nil {
 		return s.broken
 	}
-	wrote, err := readChecked(s.m.t, fn)
+	guard := damageGuard{s}
+	wrote, err := guard.read(fn)
 	if f := s.m.t.firstError(); f != nil {
 		err = fmt.Errorf("read shard %d: %w", s.cfg.Shard, f)
-		if wrote || !resumeAfterDamage(s) {
+		if wrote || !guard.resume() {
 			s.broken = err
 		}
 		return err

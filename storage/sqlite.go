@@ -73,7 +73,7 @@ type database struct {
 	maxMailboxes int           // maximum number of cached mailboxes
 	err          error         // the first error
 	writing      bool          // a transaction is open
-	wrote        bool          // a write has been attempted; see readChecked
+	wrote        bool          // a write has been attempted; see damageGuard.read
 	readOnly     bool          // this is a copy that is being checked
 	noSpill      bool          // the transaction must not write to disk before it commits
 	ioFailed     bool          // after an I/O error, a successful fsync no longer proves that the WAL is on disk

@@ -106,7 +106,7 @@ func (n *Node) startForRestore(ctx context.Context, secrets []peer.Secret) (err 
 	if err := n.dataDir.CountBoot(); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{n.openLinks, n.enterCluster, n.openEngine, n.checkHistory, n.elect, n.bootstrap, n.startMember} {
+	for _, step := range []func(context.Context) error{repairHost{n}.openLedger, n.openLinks, n.enterCluster, n.openEngine, n.checkHistory, n.elect, n.bootstrap, n.startMember} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -82,7 +82,7 @@ func TestPeriodicChecks(t *testing.T) {
 			t.Error("a difference counts as damage")
 		}
 
-		change("UPDATE account SET bytes = bytes + 1")
+		change("UPDATE count SET bytes = bytes + 1")
 		c.WaitFor("the violation counts as damage", func() bool { return victim.Logged("the other replicas pass") })
 	})
 }

@@ -172,7 +172,12 @@ func (c *Copy) read(read func(context.Context, *sqlite.Conn) error) error {
 	if err != nil {
 		return err
 	}
-	return ReadFile(c.ctx, file.Name(), c.vfs, read)
+	return ReadFile(c.ctx, file.Name(), c.vfs, func(ctx context.Context, conn *sqlite.Conn) error {
+		if c.req.Throttle {
+			defer sqlitefile.Throttle(conn)()
+		}
+		return read(ctx, conn)
+	})
 }
 
 // ReadFile calls read with a read-only connection to a complete copy of one of this node's databases.

@@ -30,6 +30,8 @@ type Request struct {
 	Marker []byte
 	// Fits reports whether the disk has space for the given number of additional bytes.
 	Fits func(bytes int64) bool
+	// Throttle reads the copy about five times more slowly, so that clients hardly notice.
+	Throttle bool
 }
 
 // A Database is the database of a running state machine.

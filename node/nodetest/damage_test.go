@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"zombiezen.com/go/sqlite"
+	"github.com/covey-mail/covey/internal/sqlitefile"
 	"zombiezen.com/go/sqlite/sqlitex"
 
 	"github.com/covey-mail/covey"
@@ -173,7 +173,7 @@ func TestReplicasDiffer(t *testing.T) {
 // execute runs SQL on a database that is not open.
 func execute(t *testing.T, path, sql string) {
 	t.Helper()
-	conn, err := sqlite.OpenConn(path, sqlite.OpenReadWrite)
+	conn, err := sqlitefile.Open(path, "")
 	if err != nil {
 		t.Fatal(err)
 	}

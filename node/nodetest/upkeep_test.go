@@ -84,5 +84,10 @@ func TestPeriodicChecks(t *testing.T) {
 
 		change("UPDATE count SET bytes = bytes + 1")
 		c.WaitFor("the violation counts as damage", func() bool { return victim.Logged("the other replicas pass") })
+		c.WaitFor("the repair ends all warnings", func() bool {
+			s := through.Status()
+			repaired := len(s.Repairs) == 1 && s.Repairs[0].State == "repaired"
+			return repaired && !marked() && !warns("periodic")
+		})
 	})
 }

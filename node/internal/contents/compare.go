@@ -35,7 +35,7 @@ func (s *Service) Compare(ctx context.Context, _ admin.Empty) ([]admin.Compariso
 	hostnames := s.cfg.Peers.Hostnames(ctx)
 	var list []admin.Comparison
 	for id := covey.DirectoryShard; id <= s.cfg.Directory.Shards(); id++ {
-		answers := s.collect(ctx, id)
+		answers := s.collect(ctx, id, false)
 		if err := ctx.Err(); err != nil {
 			s.record(ctx, list)
 			return nil, covey.Errorf(covey.Unavailable, "the comparison was interrupted: %w", err)
@@ -46,9 +46,9 @@ func (s *Service) Compare(ctx context.Context, _ admin.Empty) ([]admin.Compariso
 	return list, nil
 }
 
-// CompareShard is like Compare for one shard.
+// CompareShard is like Compare for one shard, but is throttled.
 func (s *Service) CompareShard(ctx context.Context, id covey.ShardID) (admin.Comparison, error) {
-	answers := s.collect(ctx, id)
+	answers := s.collect(ctx, id, true)
 	if err := ctx.Err(); err != nil {
 		return admin.Comparison{}, err
 	}
@@ -80,9 +80,10 @@ func (s *Service) updateMarks(ctx context.Context, list []admin.Comparison) erro
 
 // collect returns the digests of a shard's replicas. It waits as long as one is busy with another
 // copy, and retries a few times if the attempt is disturbed, as by an election or a snapshot.
-func (s *Service) collect(ctx context.Context, id covey.ShardID) []answer {
+func (s *Service) collect(ctx context.Context, id covey.ShardID, throttle bool) []answer {
 	for attempts := 0; ; {
 		m := newMarker(id)
+		m.Throttle = throttle
 		answers, busy := s.reserve(ctx, m)
 		retry := busy
 		if !busy {

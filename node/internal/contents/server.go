@@ -66,7 +66,7 @@ func (s *server) reserve(ctx context.Context, m marker) error {
 		return err
 	}
 	ctx = context.WithoutCancel(ctx) // the reservation outlives the request
-	c, err := db.Reserve(ctx, inspect.Request{Marker: m.encode(), Fits: s.local.Fits})
+	c, err := db.Reserve(ctx, inspect.Request{Marker: m.encode(), Fits: s.local.Fits, Throttle: m.Throttle})
 	if err != nil {
 		return err
 	}

@@ -60,12 +60,14 @@ func New(cfg Config) *Service {
 type marker struct {
 	Shard covey.ShardID `json:"shard"`
 	Nonce uint64        `json:"nonce"`
+
+	Throttle bool `json:"throttle,omitempty"` // see inspect.Request; older versions ignore it
 }
 
 func newMarker(id covey.ShardID) marker {
 	var nonce [8]byte
 	rand.Read(nonce[:]) // never fails
-	return marker{id, binary.LittleEndian.Uint64(nonce[:])}
+	return marker{Shard: id, Nonce: binary.LittleEndian.Uint64(nonce[:])}
 }
 
 // shardCommand aborts an upload that cannot exist, because no node has the ID 0.

@@ -21,6 +21,11 @@ func (s *Service) Check(ctx context.Context, id covey.ShardID) ([]error, error) 
 	return s.newCheck(id).run(ctx, s.cfg.Databases.Check)
 }
 
+// CheckThrottled is Check for background work.
+func (s *Service) CheckThrottled(ctx context.Context, id covey.ShardID) ([]error, error) {
+	return s.newCheck(id).run(ctx, s.cfg.Databases.CheckThrottled)
+}
+
 // CheckInPlace is like Check, but leaves the invariants to a function that needs no copy.
 func (s *Service) CheckInPlace(ctx context.Context, id covey.ShardID, invariants func(context.Context) []error) ([]error, error) {
 	return s.newCheck(id).run(ctx, func(ctx context.Context, _ covey.ShardID) ([]error, error) {

@@ -122,7 +122,11 @@ func (v *conversion) claim(ctx context.Context) error {
 // checkDatabase and checkContents keep old damage from getting a valid checksum.
 func (v *conversion) checkDatabase(ctx context.Context) error {
 	v.checked = true
-	found, err := v.Check(ctx, v.id)
+	check := v.CheckThrottled
+	if v.manual {
+		check = v.Check
+	}
+	found, err := check(ctx, v.id)
 	if len(found) > 0 {
 		return fmt.Errorf("the database fails its check: %w", found[0])
 	}

@@ -157,7 +157,7 @@ func (c *Converter) convert(ctx context.Context, v *conversion) error {
 	}
 	a := attempt{err: err, backoff: c.pending[v.id].backoff}
 	if v.checked && ctx.Err() == nil { // until then, an attempt costs next to nothing
-		a.backoff = min(max(2*a.backoff, minBackoff, restFactor*time.Since(began)), maxBackoff)
+		a.backoff = min(max(2*a.backoff, minBackoff, time.Since(began)), maxBackoff)
 		a.retryAt = time.Now().Add(a.backoff)
 		c.s.cfg.Logger.Info("checksums were not added to a database; will retry", "shard", uint32(v.id), "err", err)
 	}

@@ -242,6 +242,10 @@ func (n *testNode) Check(ctx context.Context, _ covey.ShardID) ([]error, error) 
 	return n.violations, n.checkErr
 }
 
+func (n *testNode) CheckThrottled(ctx context.Context, id covey.ShardID) ([]error, error) {
+	return n.Check(ctx, id)
+}
+
 func (n *testNode) AddChecksums(ctx context.Context, _ covey.ShardID) error {
 	c := n.c
 	defer c.lock()()

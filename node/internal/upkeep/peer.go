@@ -87,7 +87,7 @@ func (s *Service) serveCheck(ctx context.Context, id covey.ShardID) error {
 	if err := s.catchUp(ctx, id); err != nil {
 		return err
 	}
-	found, err := s.cfg.Databases.Check(ctx, id)
+	found, err := s.cfg.Databases.CheckThrottled(ctx, id)
 	if len(found) > 0 {
 		return fmt.Errorf("its replica fails the check too: %w", found[0])
 	}

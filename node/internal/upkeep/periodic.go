@@ -21,9 +21,6 @@ const (
 	// The bounds of the interval at which the job looks for tasks that are due.
 	minPollInterval = 100 * time.Millisecond
 	maxPollInterval = 10 * time.Second
-
-	// After a task, the job rests restFactor times as long as that took. This matters when many are overdue.
-	restFactor = 4
 )
 
 // A worker is the state of RunChecks.
@@ -52,7 +49,7 @@ func (w worker) step(ctx context.Context) bool {
 		job.Do(ctx, func() { w.run(ctx, task) })
 	}
 	w.save(ctx)
-	return ok && ctxtime.Sleep(ctx, restFactor*time.Since(began))
+	return ok && ctxtime.Sleep(ctx, time.Since(began)) // many may be overdue
 }
 
 func (w worker) next(groups []replica.Status) (taskID, bool) {
@@ -91,7 +88,7 @@ func (w worker) run(ctx context.Context, task taskID) {
 	if task.Kind == comparison {
 		err = w.compareReplicas(ctx, task.Shard)
 	} else {
-		_, err = w.Check(ctx, task.Shard)
+		_, err = w.CheckThrottled(ctx, task.Shard)
 	}
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errReplaced) {
 		w.warn(task, began, fmt.Errorf("the periodic %s was skipped: %w", task.Kind, err))

@@ -30,6 +30,7 @@ type Databases interface {
 	Generation(covey.ShardID) contents.Generation
 	Verify(context.Context, covey.ShardID) error
 	Check(context.Context, covey.ShardID) ([]error, error)
+	CheckThrottled(context.Context, covey.ShardID) ([]error, error)
 	Size(covey.ShardID) (int64, error)
 	HasOldLayout(covey.ShardID) bool
 	Checksummed(covey.ShardID) (bool, error)

@@ -174,7 +174,7 @@ func start(t testing.TB, change func(*rig, *Config)) *rig {
 	r.addr = l.Addr().String()
 	served := make(chan error, 1)
 	accepting := make(chan struct{})
-	go func() { served <- door.Serve(watchedListener{l, sync.OnceFunc(func() { close(accepting) })}) }()
+	go func() { served <- door.Serve(&watchedListener{l, sync.OnceFunc(func() { close(accepting) })}) }()
 	<-accepting // a test that never connects could otherwise close the server first, and Serve would fail
 	t.Cleanup(func() {
 		if err := door.Close(); err != nil {

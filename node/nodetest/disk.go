@@ -18,6 +18,8 @@ import (
 type disk struct {
 	*durabletest.Disk
 	vfs *sqlitedisk.VFS // the same disk, for SQLite
+
+	instant bool // in simulated time, which cannot pass while a goroutine waits for a lock that Sync's caller holds
 }
 
 // newDisk returns a disk with an empty data directory and a copy of the secret file.
@@ -38,6 +40,9 @@ func (d *disk) Open(name string, flag int, perm os.FileMode) (durable.File, erro
 	f, err := d.Disk.Open(name, flag, perm)
 	if err != nil {
 		return nil, err
+	}
+	if d.instant {
+		return f, nil
 	}
 	return slowFile{f}, nil
 }

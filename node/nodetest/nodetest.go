@@ -348,6 +348,7 @@ func (n *Node) TryStart(ctx context.Context) error {
 		},
 	}
 	if n.disk != nil {
+		n.disk.instant = simtime.Active(n.cluster.t)
 		sys.FS, sys.VFS = n.disk, n.disk.vfs.Name()
 	}
 	started, err := node.StartOn(ctx, n.Config, sys)

@@ -101,7 +101,12 @@ func (r repairRig) wantRepaired(n *Node) {
 	r.await(n, admin.RepairDone, "")
 	r.Settle()
 	r.box.wantUnchanged(r.t, n)
-	expectContents(r.t, n, len(n.Status().Peers), nil)
+	for _, c := range MustRun(r.t, n, ops.CompareContents, admin.Empty{}) {
+		unequal := slices.ContainsFunc(c.Replicas, func(p admin.ComparedReplica) bool { return p.Hash == "" || p.Differs })
+		if unequal || len(c.Replicas) < min(len(r.nodes), 3) {
+			r.t.Errorf("after the repair: %+v", c)
+		}
+	}
 }
 
 func (r repairRig) wantKept(n *Node) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -33,9 +34,6 @@ func TestSelfRepairOncePerDay(t *testing.T) {
 		victim.Start()
 		r.wantRepaired(victim)
 		wantMention(t, "another node's warnings", other.Status().Warnings, "was repaired", victim.Name(), "missing or outdated")
-		if got := metric(t, victim, "covey_databases_repaired"); got != 1 {
-			t.Errorf("got %v repaired databases, want 1", got)
-		}
 
 		aside := r.file(victim, 1) + ".damaged"
 		_, err := os.Stat(aside)
@@ -49,9 +47,6 @@ func TestSelfRepairOncePerDay(t *testing.T) {
 		r.breakShard(victim, 1)
 		r.await(victim, admin.RepairDamaged, "replace the disk")
 		wantMention(t, "another node's problems", other.Status().Problems, "replace the disk", "compaction is suspended")
-		if got := metric(t, victim, "covey_databases_damaged"); got != 1 {
-			t.Errorf("got %v damaged databases, want 1", got)
-		}
 		r.WaitFor("the node accepts mail without its replica", func() bool { return victim.Send("limited@example.org", "quota") == nil })
 	})
 }
@@ -148,39 +143,52 @@ func TestSelfRepairLosesSecondNode(t *testing.T) {
 	}
 }
 
-// The power fails after each number of disk operations since the damage was found.
+// The power fails after more and more disk operations since the leader decided on the removal, until the
+// repair finishes first.
 func TestSelfRepairWithPowerCuts(t *testing.T) {
 	takesLong(t)
-	const maxOperations = 130
-	stride := 37
-	if *nightly {
-		stride = 1
-	}
 	for _, id := range []covey.ShardID{covey.DirectoryShard, 1} {
-		for after := stride / 2; after < maxOperations; after += stride {
+		for after, interrupted := 2, true; interrupted && !t.Failed(); after++ {
+			interrupted = false
 			t.Run(fmt.Sprintf("shard %d after %d", id, after), func(t *testing.T) {
-				simtime.Test(t, func(t *testing.T) { cutPowerInRepair(t, id, after) })
+				simtime.Test(t, func(t *testing.T) { interrupted = cutPowerInRepair(t, id, after) })
 			})
+			switch {
+			case !*nightly:
+				after *= 3
+			case after > 40: // the snapshot is being received, which package replica tests step by step
+				after += 10
+			}
 		}
 	}
 }
 
-func cutPowerInRepair(t *testing.T, id covey.ShardID, after int) {
-	c := Started(t, 3, Options{Shards: 1, PowerCuts: true})
-	victim := c.nodes[0]
+func cutPowerInRepair(t *testing.T, id covey.ShardID, after int) (interrupted bool) {
+	c := New(t, Options{Shards: 1, PowerCuts: true})
+	victim := c.Node()
+	victim.Start()
+	var armed sync.Once
+	for range 2 {
+		n := c.Node()
+		whenLogged(n, "removing a damaged replica", func() { armed.Do(func() { victim.disk.StopAfter(after) }) })
+		n.Start()
+	}
+	c.AddUsers()
+	c.Settle()
 	r := repairRig{Cluster: c, t: t, box: newFullInbox(t, victim)}
 	victim.Stop()
 	r.overwrite(victim, id, 1)
-	whenLogged(victim, "a database is damaged", func() { victim.disk.StopAfter(after) })
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second) // simulated time
 	defer cancel()
 	if victim.TryStart(ctx) == nil {
 		<-ctx.Done()
 	}
-	t.Logf("dropped: %v, repaired: %v", victim.Logged("set a damaged database aside"), victim.Logged("repaired a damaged database"))
+	armed.Do(func() {})
+	interrupted = !victim.Logged("repaired a damaged database")
 	victim.CutPower(uint64(after))
 	victim.Start()
 	r.wantRepaired(victim)
+	return interrupted && after < 2000
 }
 
 func TestSelfRepairInPair(t *testing.T) {

@@ -3,11 +3,14 @@ package repair
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/damage"
@@ -73,6 +76,39 @@ func TestDailyLimitSurvivesRestarts(t *testing.T) {
 		if l.all()[1].tooSoon() {
 			t.Error("the limit lasts longer than a day")
 		}
+	})
+}
+
+func TestRepairIsShown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := ledgerIn(t.TempDir())
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(l.Collectors()...)
+		want := func(want string) {
+			t.Helper()
+			metrics, err := registry.Gather()
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := fmt.Sprint(metrics[0].Metric[0].Gauge.GetValue(), metrics[1].Metric[0].Gauge.GetValue())
+			for _, r := range l.Describe(1) {
+				got += " " + r.State
+			}
+			if got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+		want("0 0")
+		l.Report(1, errBadPage)
+		want("1 0 damaged")
+		l.move(1, found, copying)
+		want("1 0 copying")
+		l.move(1, copying, repaired)
+		want("0 1 repaired")
+		<-time.After(minInterval)
+		want("0 0 repaired")
+		<-time.After(shownFor)
+		want("0 0")
 	})
 }
 

@@ -88,6 +88,24 @@ func TestOKToStop(t *testing.T) {
 	}
 }
 
+func TestOKToStopDuringRepair(t *testing.T) {
+	t.Parallel()
+	s, err := decodeStatus(bytes.NewReader(releasedStatus(t, "healthy")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	replicas := s.Shards[1].Replicas
+	replicas[0].Damaged = true
+	s.Repairs = []admin.Repair{{Node: replicas[0].Node, Shard: 1, State: admin.RepairDamaged}}
+	for _, r := range replicas {
+		v, err := (&nodeOKToStopCmd{Nodes: []string{r.Node}}).judge(quorum.View{Status: s})
+		explained := strings.Contains(strings.Join(v.Reasons, " "), "the repair of shard 1")
+		if err != nil || v.OK != r.Damaged || explained == v.OK {
+			t.Errorf("without %+v: got %+v, error %v", r, v, err)
+		}
+	}
+}
+
 func TestOKToStopSingleNode(t *testing.T) {
 	t.Parallel()
 	got := fails(t, "", "node", "ok-to-stop", "--data", serve(t))

@@ -1,13 +1,11 @@
 package nodetest
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey/internal/admin/ops"
-	"github.com/covey-mail/covey/internal/testenv/simtime"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
 )
@@ -27,39 +25,19 @@ func corruptPacks(t *testing.T, c *Cluster, n *Node, box fullInbox, repair strin
 }
 
 func TestCorruptPackInCluster(t *testing.T) {
-	takesLongOrRaces(t)
-	simtime.Test(t, func(t *testing.T) {
-		const repair = "covey node replace OLD NEW"
-		c := Started(t, 3, Options{Shards: 2})
-		through := c.Nodes()[0]
-		box := newFullInbox(t, through)
-		c.Settle()
-		wantJobs(t, compact(t, through, admin.CompactRequest{}), 3)
-		leader := through.Status().Shards[box.shard].Leader
-		victim := slices.DeleteFunc(c.Nodes()[1:], func(n *Node) bool { return n.Name() == leader })[0]
-		corruptPacks(t, c, victim, box, repair)
-
-		c.WaitFor("a command stops the replica", func() bool {
-			if d, err := through.Login(box.user); err == nil {
+	onThreeNodes(t, func(t *testing.T, r repairRig) {
+		through, victim := r.nodes[0], r.nodes[1]
+		r.breakPacks(victim)
+		r.WaitFor("a command meets the pack", func() bool {
+			if d, err := through.Login(r.box.user); err == nil {
 				defer d.Close()
 				_, _ = d.IMAP("EXAMINE INBOX")
 				_, _ = d.IMAP("COPY 1 Trash") // fails if the victim leads
 			}
-			return through.Status().Shards[box.shard].Stopped != ""
+			return len(through.Status().Repairs) > 0
 		})
-		wantMention(t, "the status", through.Status().Shards[box.shard].Stopped, repair, victim.Name())
-
-		was := victim.Name()
-		victim.Kill()
-		victim.Wipe()
-		victim.Start()
-		c.WaitFor("the node is replaced", func() bool {
-			m, err := Run(t.Context(), through, ops.NodeReplace, admin.NodeRequest{Node: was, By: victim.Name()})
-			return err == nil && m.Done
-		})
-		c.Settle()
-		box.wantUnchanged(t, victim)
-		expectContents(t, through, 3, nil)
+		r.wantRepaired(victim)
+		wantMention(t, "the status", through.Status().Repairs, "corrupt pack", victim.Name())
 	})
 }
 

@@ -61,8 +61,8 @@ func explainRepair(r admin.Repair, node string) admin.Finding {
 // labelOf names a node by its ID and, if that is known, its host name.
 func labelOf(status *admin.Status, node string) string {
 	for _, p := range status.Peers {
-		if p.Node == node && p.Hostname != "" {
-			return fmt.Sprintf("node %s (%s)", node, p.Hostname)
+		if p.Node == node {
+			return "node " + admin.NodeLabel(node, p.Hostname)
 		}
 	}
 	return "node " + node

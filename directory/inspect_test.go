@@ -3,28 +3,41 @@ package directory
 import (
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/covey-mail/covey/internal/durable"
 	"github.com/covey-mail/covey/internal/testenv/inspecttest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
 func TestInspect(t *testing.T) {
 	t.Parallel()
-	inspecttest.Run(t, func(t *testing.T, fsys durable.FS, path string) inspecttest.Machine {
-		s := openAt(t, Config{Path: path, FS: fsys})
-		marker := Encode(EndConsoleSession{SessionKey{7}})
-		cmds := history(200)
-		return inspecttest.Machine{
-			Database: Inspector{s}, Marker: marker, Snapshot: s.Snapshot, Vacuum: s.Vacuum, Close: s.Close,
-			Mark: func() { s.Apply([]seglog.Command{{Index: s.Applied() + 1, Data: marker}}) },
-			Change: func() {
-				s.Apply(cmds[:100])
-				cmds = cmds[100:]
-			},
-		}
-	})
+	inspecttest.Run(t, openInspected)
+}
+
+func TestDamagedPages(t *testing.T) {
+	servertest.TakesLong(t)
+	t.Parallel()
+	inspecttest.RunDamage(t, openInspected)
+}
+
+func openInspected(t *testing.T, fsys durable.FS, path string) inspecttest.Machine {
+	s := openAt(t, Config{Path: path, FS: fsys})
+	var reported atomic.Bool
+	Inspector{s}.OnDamage(func(error) { reported.Store(true) })
+	marker := Encode(EndConsoleSession{SessionKey{7}})
+	cmds := history(200)
+	return inspecttest.Machine{
+		Database: Inspector{s}, Marker: marker, Snapshot: s.Snapshot, Vacuum: s.Vacuum, Close: s.Close,
+		Restore: s.Restore, Reported: reported.Load,
+		Mark: func() { s.Apply([]seglog.Command{{Index: s.Applied() + 1, Data: marker}}) },
+		Change: func() {
+			s.Apply(cmds[:100])
+			cmds = cmds[100:]
+		},
+	}
 }
 
 func TestCheckFindsStaleAddresses(t *testing.T) {

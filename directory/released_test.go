@@ -65,6 +65,9 @@ func TestReleasedDirectory(t *testing.T) {
 		if carol, _, err := s.lookup(addr("carol")); err != nil || carol.account.ID != 3 || carol.account.Origin != FromOutside {
 			t.Errorf("%s: the next account is %+v, %v", name, carol, err)
 		}
+		if err := (Inspector{s}).AddChecksums(t.Context()); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
 		for _, err := range s.Check(t.Context()) {
 			t.Errorf("%s: %v", name, err)
 		}

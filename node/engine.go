@@ -142,7 +142,7 @@ func (n *Node) openEngine(ctx context.Context) (err error) {
 func (n *Node) openDirectory(sizes engineSizes) (err error) {
 	e := &n.engine
 	e.state, err = directory.OpenState(directory.Config{
-		Path: n.dataDir.Path("directory.db"), FS: n.sys.FS, VFS: n.sys.VFS,
+		Path: n.dataDir.Path("directory.db"), FS: n.sys.FS, VFS: n.sys.VFS, Checksums: n.sys.foundsWithChecksums(n.dataDir),
 		CacheBytes: sizes.directoryCache, CacheRows: sizes.directoryRows, AddressBytes: sizes.addresses,
 	})
 	if err != nil {
@@ -168,10 +168,13 @@ func (n *Node) openShards(sizes engineSizes) (err error) {
 		return fmt.Errorf("create the shards directory: %w", err)
 	}
 	fits := func(bytes int64) bool { return bytes <= n.disk.spare() }
+	_, shards := e.directory.Cluster()
+	founding := shards == 0 && n.sys.foundsWithChecksums(n.dataDir)
 	e.replicas = cluster.NewReplicas(cluster.ReplicasConfig{
 		Folder: n.dataDir, Log: e.log, Host: e.host, VFS: n.sys.VFS, Logger: n.log, Fits: fits,
 		CacheBytes: sizes.shardCache, Mailboxes: sizes.mailboxes, Arrived: e.arrived,
 		Damaged: e.findings.Failed, Unusable: repairHost{n}.unusable,
+		Checksums: func() bool { return founding || feature.PageChecksums.On(e.directory.Level()) },
 		Changed: func(shard covey.ShardID, account covey.AccountID, box covey.MailboxID) {
 			if box == storage.LessonsChanged {
 				e.spam.Changed(shard, account)

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/covey-mail/covey"
@@ -14,33 +15,43 @@ import (
 	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/internal/testenv/durabletest"
 	"github.com/covey-mail/covey/internal/testenv/inspecttest"
+	"github.com/covey-mail/covey/internal/testenv/servertest"
 	"github.com/covey-mail/covey/storage/seglog"
 )
 
 func TestInspect(t *testing.T) {
 	t.Parallel()
-	inspecttest.Run(t, func(t *testing.T, fsys durable.FS, path string) inspecttest.Machine {
-		log, err := seglog.Open(seglog.Config{Dir: "/log", FS: durabletest.NewDisk(), SegmentSize: 64 << 10})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { log.Close() })
-		s := open(t, Config{Path: path, FS: fsys, Log: log})
-		marker := Abort{Upload: covey.DeliveryID{Seq: 7}}
-		return inspecttest.Machine{
-			Database: inspector{s}, Marker: Encode(marker), Snapshot: s.Snapshot, Close: s.Close,
-			Mark:   func() { s.Apply([]seglog.Command{entry(s.Applied()+1, marker)}) },
-			Vacuum: func(ctx context.Context) error { return Vacuum(ctx, s) },
-			Change: func() {
-				n := s.Applied()
-				chunk := Chunk{Upload: covey.DeliveryID{Node: 2}, N: uint32(n), Time: noon, Data: []byte("x")}
-				s.Apply([]seglog.Command{deliver(n+1, 1), deliver(n+2, covey.AccountID(n+2)), entry(n+3, chunk)})
-				if _, _, _, err := s.View(1, 1); err != nil {
-					t.Error(err)
-				}
-			},
-		}
-	})
+	inspecttest.Run(t, openInspected)
+}
+
+func TestDamagedPages(t *testing.T) {
+	servertest.TakesLong(t)
+	t.Parallel()
+	inspecttest.RunDamage(t, openInspected)
+}
+
+func openInspected(t *testing.T, fsys durable.FS, path string) inspecttest.Machine {
+	log, err := seglog.Open(seglog.Config{Dir: "/log", FS: durabletest.NewDisk(), SegmentSize: 64 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { log.Close() })
+	var reported atomic.Bool
+	s := open(t, Config{Path: path, FS: fsys, Log: log, Damaged: func(error) { reported.Store(true) }})
+	marker := Abort{Upload: covey.DeliveryID{Seq: 7}}
+	return inspecttest.Machine{
+		Database: inspector{s}, Marker: Encode(marker), Snapshot: s.Snapshot, Close: s.Close, Restore: s.Restore, Reported: reported.Load,
+		Mark:   func() { s.Apply([]seglog.Command{entry(s.Applied()+1, marker)}) },
+		Vacuum: func(ctx context.Context) error { return Vacuum(ctx, s) },
+		Change: func() {
+			n := s.Applied()
+			chunk := Chunk{Upload: covey.DeliveryID{Node: 2}, N: uint32(n), Time: noon, Data: []byte("x")}
+			s.Apply([]seglog.Command{deliver(n+1, 1), deliver(n+2, covey.AccountID(n+2)), entry(n+3, chunk)})
+			if _, _, _, err := s.View(1, 1); err != nil {
+				t.Error(err)
+			}
+		},
+	}
 }
 
 func TestCheckOfCopyFinds(t *testing.T) {

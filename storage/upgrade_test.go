@@ -72,6 +72,9 @@ func TestUpgrade(t *testing.T) {
 			changed(8)
 			flag := StoreFlags{Account: 1, Mailbox: 1, UIDs: []UIDRange{{2, 2}}, Op: AddFlags, Flags: covey.Flags{System: covey.Flagged}}
 			s.Apply([]seglog.Command{deliver(8, 1), entry(9, flag)})
+			if err := (inspector{s}).AddChecksums(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 			again()
 			changed(4, 1, 2, 4, 5)
 			changed(8, 2, 5)

@@ -64,9 +64,12 @@ func wrapped(tls *libc.TLS, wrapper uintptr) (uintptr, *lib.Tsqlite3_vfs) {
 	return p, at[lib.Tsqlite3_vfs](p)
 }
 
-func vfsOpen(tls *libc.TLS, vfs, name, handle uintptr, flags int32, outFlags uintptr) int32 {
+// An opener is the type of xOpen.
+type opener = func(tls *libc.TLS, vfs, name, handle uintptr, flags int32, outFlags uintptr) int32
+
+var vfsOpen opener = func(tls *libc.TLS, vfs, name, handle uintptr, flags int32, outFlags uintptr) int32 {
 	p, inner := wrapped(tls, vfs)
-	if rc := goFunc(vfsOpen, inner.FxOpen)(tls, p, name, handle, flags, outFlags); rc != lib.SQLITE_OK {
+	if rc := goFunc(opener(nil), inner.FxOpen)(tls, p, name, handle, flags, outFlags); rc != lib.SQLITE_OK {
 		return rc
 	}
 	state := handle + uintptr(inner.FszOsFile)

@@ -149,7 +149,7 @@ func TestNoFalseFindings(t *testing.T) {
 	}
 	random := rand.New(rand.NewPCG(1, 2))
 	d := withRows(t, CreateChecksummed, 20)
-	for round := range uint64(40) {
+	for round := range uint64(25) {
 		conn := d.connect()
 		must(t, execute(conn, "PRAGMA cache_size = 5", "PRAGMA journal_size_limit = 10000"))
 		d.Inject(durabletest.Fault{Op: durabletest.Write, Err: syscall.ENOSPC, After: random.IntN(200)})

@@ -35,6 +35,9 @@ type ReplicasConfig struct {
 	// Unusable, if set, reports whether Reader should treat a replica as absent.
 	Unusable func(covey.ShardID) bool
 
+	// Checksums, if not nil, reports whether a new database gets page checksums.
+	Checksums func() bool
+
 	// Cache sizes for each shard, as in storage.Config. 0 selects the default.
 	CacheBytes int64
 	Mailboxes  int
@@ -61,7 +64,7 @@ func NewReplicas(cfg ReplicasConfig) *Replicas {
 func (s *Replicas) config(id covey.ShardID) storage.Config {
 	return storage.Config{
 		Shard: id, Path: s.cfg.Folder.ShardPath(id), FS: s.cfg.Folder.FS, VFS: s.cfg.VFS, Log: s.cfg.Log, Logger: s.cfg.Logger, Fits: s.cfg.Fits,
-		CacheBytes: s.cfg.CacheBytes, Mailboxes: s.cfg.Mailboxes,
+		CacheBytes: s.cfg.CacheBytes, Mailboxes: s.cfg.Mailboxes, Checksums: s.cfg.Checksums != nil && s.cfg.Checksums(),
 		Changed:  func(account covey.AccountID, box covey.MailboxID) { s.cfg.Changed(id, account, box) },
 		Replaced: func() { s.installs.Add(1) },
 		Damaged: func(err error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/backup"
 	"github.com/covey-mail/covey/internal/admin/ops"
+	"github.com/covey-mail/covey/internal/sqlitefile"
 	"github.com/covey-mail/covey/internal/testenv/mailclient"
 	"github.com/covey-mail/covey/node"
 	"github.com/covey-mail/covey/node/admin"
@@ -90,7 +91,7 @@ func shardFile(n *Node, id covey.ShardID) string {
 // queryShard returns the first column of a query's result. The node must be stopped.
 func queryShard(t *testing.T, n *Node, id covey.ShardID, query string) (rows []string) {
 	t.Helper()
-	conn, err := sqlite.OpenConn(shardFile(n, id), sqlite.OpenReadWrite)
+	conn, err := sqlitefile.Open(shardFile(n, id), "")
 	noError(t, err)
 	defer conn.Close()
 	noError(t, sqlitex.ExecuteTransient(conn, query, &sqlitex.ExecOptions{ResultFunc: func(row *sqlite.Stmt) error {

@@ -26,6 +26,8 @@ type Machine struct {
 	Snapshot func() (snapshot.Snapshot, error)
 	Vacuum   func(context.Context) error
 	Close    func() error
+	Restore  func() (snapshot.Restorer, error)
+	Reported func() bool // whether the machine has called its damage callback
 }
 
 // A gatedFS makes a copy wait before its first byte, until resume is called.
@@ -65,6 +67,7 @@ func Run(t *testing.T, open func(t *testing.T, fsys durable.FS, path string) Mac
 	for name, test := range map[string]func(*testing.T, fixture){
 		"marker": testMarker, "missed marker": testMissedMarker, "writes during a check": testWrites, "two checks": testTwoChecks,
 		"snapshot": testSnapshot, "vacuum": testVacuum, "close": testClose, "cancel": testCancel, "no space": testNoSpace,
+		"checksums": testChecksums,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

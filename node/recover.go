@@ -152,6 +152,7 @@ func (n *Node) newRecoveryAgent() {
 	e := &n.engine
 	n.agent = recovery.NewAgent(recovery.Config{
 		Folder: n.dataDir, Log: e.log, Directory: e.directory, Logger: n.log, Addr: n.links.PeerAddr, Stop: n.abort,
+		Damaged:   e.findings.Damaged,
 		Newcomers: n.links.Newcomers,
 		Call:      recoveryCall(n.links.Net),
 		Hostname:  func(id covey.NodeID) string { return n.control.Hostname(id) }, // n.control is set later

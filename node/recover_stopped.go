@@ -15,6 +15,7 @@ import (
 	"github.com/covey-mail/covey/internal/peer"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/folder"
+	"github.com/covey-mail/covey/node/internal/repair"
 	"github.com/covey-mail/covey/node/recovery"
 	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/storage/seglog"
@@ -61,7 +62,8 @@ func Recover(ctx context.Context, cfg Config, req admin.RecoverRequest) (plan ad
 	defer net.Close()
 	return recovery.NewAgent(recovery.Config{
 		Folder: f, Log: log, Directory: dir, Logger: slog.New(slog.DiscardHandler), Addr: storedAddr, Call: recoveryCall(net),
-		Failed: func() []covey.ShardID { return nil }, Stop: func(error) {}, Hostname: savedHostnames(f.Path(namesName)),
+		Damaged: repair.OpenLedger(f, slog.New(slog.DiscardHandler)).Damaged,
+		Failed:  func() []covey.ShardID { return nil }, Stop: func(error) {}, Hostname: savedHostnames(f.Path(namesName)),
 	}).Recover(ctx, req)
 }
 

@@ -33,6 +33,9 @@ func (n *Node) mustRenew(id covey.ShardID) bool {
 
 // admitToShard implements route.Config.Admit. It waits for a renewal, which is usually brief.
 func (n *Node) admitToShard(ctx context.Context, id covey.ShardID) error {
+	if n.engine.directory.Shards() == 0 { // mail would be stored without its filters
+		return covey.Errorf(covey.Unavailable, "this node has no copy of the directory yet")
+	}
 	switch lost, restoring := n.engine.directory.Lost(id), transfer.ForLostShard(ctx); {
 	case lost && restoring:
 		return nil

@@ -17,19 +17,24 @@ func (h repairHost) openLedger(context.Context) error {
 	n := h.n
 	n.engine.findings = repair.OpenLedger(n.dataDir, n.log)
 	n.metrics.MustRegister(n.engine.findings.Collectors()...)
+	if h.restoring() {
+		return h.startup().Cancel()
+	}
 	return h.startup().Prepare()
 }
+
+// restoring reports whether a recovery or restore is in progress, in which the other replicas may be older.
+func (h repairHost) restoring() bool { return h.n.plan != nil || h.n.cfg.Cluster.AcceptOlderDisks }
 
 func (h repairHost) startup() repair.Startup {
 	n := h.n
 	return repair.Startup{Ledger: n.engine.findings, Damage: n.sys.directoryDamage, Join: n.cfg.Cluster.Join, Waiting: n.startup.report}
 }
 
-// canRetryStart reports whether a start has failed on a directory that the next attempt can replace. In a
-// recovery or restore, the other replicas may be the older ones.
+// canRetryStart reports whether a start has failed on a directory that the next attempt can replace.
 func (h repairHost) canRetryStart(err error) bool {
 	n := h.n
-	ordinary := n.plan == nil && !n.cfg.Cluster.AcceptOlderDisks && n.sys.directoryDamage == nil
+	ordinary := !h.restoring() && n.sys.directoryDamage == nil
 	return damage.Is(err) && ordinary && n.engine.findings != nil && h.startup().Possible()
 }
 
@@ -51,9 +56,10 @@ func (restartToRepair) Error() string {
 }
 func (restartToRepair) Unwrap() error { return ErrRestart }
 
-// unusable reports whether this node's replica of a shard is damaged, and another node is meant to answer for it.
+// unusable reports whether this node's replica of a shard is damaged or has yet to be copied again, and
+// another node is meant to answer for it.
 func (h repairHost) unusable(id covey.ShardID) bool {
-	if !h.n.engine.findings.Damaged(id) {
+	if !h.n.engine.findings.Unusable(id) {
 		return false
 	}
 	leader, _ := h.n.table.Known(id)

@@ -84,17 +84,16 @@ func (r *removal) drop(*loop) { r.done <- r.group.reject(rejectedStopping, "stop
 
 // leave closes the state machine once the removal is in the log. It is the applier's last task.
 func (g *group) leave() {
-	g.fetchDone.Wait() // the fetch has been cancelled
-	err := g.closeMachine()
+	g.fetchDone.Wait()                       // the fetch has been cancelled
+	if err := g.closeMachine(); err != nil { // the removal is durable, and the state is of no further use
+		g.logger.Warn("close the state of a removed replica", "error", err)
+	}
 	g.tasks.close()
-	g.h.events.put(groupRemoved{g, err})
+	g.h.events.put(groupRemoved{g})
 }
 
 // groupRemoved notifies the loop that a removal is complete.
-type groupRemoved struct {
-	group *group
-	err   error // from closing the state machine
-}
+type groupRemoved struct{ group *group }
 
 func (e groupRemoved) handle(l *loop) {
 	l.groups = slices.DeleteFunc(l.groups, func(g *group) bool { return g == e.group })
@@ -103,7 +102,7 @@ func (e groupRemoved) handle(l *loop) {
 	delete(h.groups, e.group.id)
 	h.order = slices.DeleteFunc(h.order, func(g *group) bool { return g == e.group })
 	h.mu.Unlock()
-	e.group.removal.done <- e.err
+	e.group.removal.done <- nil
 }
 
 func (e groupRemoved) drop(l *loop) { e.handle(l) }

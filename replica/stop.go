@@ -35,8 +35,8 @@ func (h *Host) Stop(ctx context.Context, id covey.ShardID, reason error) error {
 // from its log, and Remove can remove it.
 func (h *Host) AddStopped(id covey.ShardID, reason error) error {
 	return h.addWith(id, nil, func(g *group) error {
-		if _, forced := h.forced[id]; forced { // the recovery must not count as done
-			return reason
+		if err := g.force(); err != nil {
+			return err
 		}
 		hs, cs, err := g.log.InitialState()
 		if err != nil {

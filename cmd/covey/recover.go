@@ -153,6 +153,9 @@ func printRecoverPlan(io stdio, plan admin.RecoverPlan) error {
 		return err
 	}
 	for _, s := range plan.Shards {
+		if s.Warning != "" {
+			fmt.Fprintf(io.out, "\nShard %d: %s.\nCopy the data directories first; see docs/guides/damage.md.\n", s.ID, oneLine(s.Warning))
+		}
 		if s.MovedFrom != "" {
 			fmt.Fprintf(io.out, "\nShard %d was moved away from node %s, whose old replica lacks all mail since then and will be deleted.\n"+
 				"If you have no newer backup, add --use-moved to continue from that replica.\n", s.ID, s.MovedFrom)

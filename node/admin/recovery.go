@@ -91,6 +91,8 @@ type RecoverShard struct {
 	// MovedFrom is a survivor that still has an old replica of a lost shard; see
 	// RecoverRequest.UseMoved.
 	MovedFrom string `json:"moved_from,omitempty"`
+
+	Warning string `json:"warning,omitempty"` // about a damaged or stopped replica
 }
 
 // A RenewRequest starts the renewal of every UIDVALIDITY.

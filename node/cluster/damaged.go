@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"os"
+	"slices"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/damage"
@@ -36,4 +37,28 @@ func (s *Replicas) Reset(ctx context.Context, id covey.ShardID) error {
 		return err
 	}
 	return s.TakeIn(id)
+}
+
+func (l ledGroups) unfit(id covey.ShardID, node covey.NodeID) bool {
+	return l.n.cfg.Unfit != nil && l.n.cfg.Unfit(id, node)
+}
+
+// fit returns those of the nodes that may lead a shard.
+func (l ledGroups) fit(id covey.ShardID, nodes []covey.NodeID) []covey.NodeID {
+	return slices.DeleteFunc(slices.Clone(nodes), func(node covey.NodeID) bool { return l.unfit(id, node) })
+}
+
+// fitSuccessor replaces an unfit successor if this node has to leave the shard, as in a drain.
+func (l ledGroups) fitSuccessor(id covey.ShardID, chosen covey.NodeID) covey.NodeID {
+	if !l.unfit(id, chosen) || slices.Contains(l.n.directory.Voters(id), l.n.folder.ID) {
+		return chosen
+	}
+	for _, g := range l.Groups() {
+		for _, node := range l.fit(id, l.n.directory.Voters(id)) {
+			if g.ID == id && g.CaughtUp[node] && slices.Contains(g.Voters, node) {
+				return node
+			}
+		}
+	}
+	return chosen
 }

@@ -135,6 +135,7 @@ func (l ledGroups) ChangeMembers(ctx context.Context, id covey.ShardID, changes 
 }
 
 func (l ledGroups) TransferLeader(ctx context.Context, id covey.ShardID, to covey.NodeID) error {
+	to = l.fitSuccessor(id, to)
 	if l.unfit(id, to) {
 		return covey.Errorf(covey.Unavailable, "node %s has a damaged database", to)
 	}
@@ -151,10 +152,6 @@ func (l ledGroups) TransferLeader(ctx context.Context, id covey.ShardID, to cove
 		}
 	}
 	return l.n.host.TransferLeader(ctx, id, to)
-}
-
-func (l ledGroups) unfit(id covey.ShardID, node covey.NodeID) bool {
-	return l.n.cfg.Unfit != nil && l.n.cfg.Unfit(id, node)
 }
 
 // ShardMembers returns a shard's voters and learners, as confirmed by its leader.
@@ -237,6 +234,9 @@ func (n *Member) transferLeaderships(ctx context.Context) {
 			successors := slices.DeleteFunc(slices.Clone(g.Voters), func(id covey.NodeID) bool { return id == n.folder.ID || !g.CaughtUp[id] })
 			if len(successors) == 0 {
 				continue
+			}
+			if fit := (ledGroups{n}).fit(g.ID, successors); len(fit) > 0 {
+				successors = fit
 			}
 			if ample := slices.DeleteFunc(slices.Clone(successors), func(id covey.NodeID) bool { return n.links.Room(id) != placement.Ample }); len(ample) > 0 {
 				successors = ample

@@ -85,7 +85,7 @@ func (r *Rejoin) OldDir() string { return r.folder.Path(r.Old) }
 // others, such as the cluster secret, certificates and the operator's own files, stay in place.
 func belongsToNode(name string) bool {
 	switch name {
-	case "node.toml", "node.key", "log", "shards", restoredName, "excluded.json", "recovery.json", "renewal.json", "contact.json", "lineage.json", "retries.json", "scrub.json", "checks.json", "erase.json":
+	case "node.toml", "node.key", "log", "shards", restoredName, "excluded.json", "recovery.json", "renewal.json", "contact.json", "lineage.json", "retries.json", "scrub.json", "checks.json", "repairs.json", "erase.json":
 		return true
 	}
 	return strings.HasPrefix(name, "directory.db")

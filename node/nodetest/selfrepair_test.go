@@ -226,6 +226,31 @@ func TestSelfRepairSparesStandbyOfDamagedMainNode(t *testing.T) {
 	})
 }
 
+func TestTakeoverWithDamagedShardServesTheOthers(t *testing.T) {
+	takesLongOrRaces(t)
+	simtime.Test(t, func(t *testing.T) {
+		c, main, standby := startedPair(t, Options{Shards: 2})
+		r := newRepairRig(t, c)
+		paired(c, main, standby)
+		main.Kill()
+		damaged := 3 - r.box.shard
+		r.breakShard(standby, damaged)
+		req := admin.RecoverRequest{Takeover: true, Force: true}
+		plan := MustRun(t, standby, ops.ClusterRecover, req)
+		wantMention(t, "the plan", plan.Shards[damaged].Warning, "damaged database")
+		req.Survivors = plan.Survivors
+		MustRun(t, standby, ops.ClusterRecover, req)
+		if err := awaitFailure(standby); !errors.Is(err, node.ErrRestart) {
+			t.Fatal(err)
+		}
+		standby.Start()
+		r.await(standby, admin.RepairDamaged, "no other replica")
+		if got := r.box.fetch(t, standby); len(got) != len(r.box.fetched) {
+			t.Errorf("got %d responses, want %d", len(got), len(r.box.fetched))
+		}
+	})
+}
+
 func TestSelfRepairKeepsOnlyCopy(t *testing.T) {
 	takesLongOrRaces(t)
 	simtime.Test(t, func(t *testing.T) {

@@ -30,6 +30,8 @@ type Config struct {
 	Newcomers func() map[covey.NodeID]string
 	// Failed returns the shards whose local replica has stopped with an error.
 	Failed func() []covey.ShardID
+	// Damaged reports whether the local replica of a shard is known to be damaged. It may be nil.
+	Damaged func(covey.ShardID) bool
 	// Call sends a request to Agent.Serve on the node at addr, as peer.Net.CallAddr does.
 	Call func(ctx context.Context, addr string, request []byte) ([]byte, peer.Remote, error)
 	// Stop makes the node stop with an error: ErrRestart, or the reason why it must not run. It must
@@ -107,7 +109,8 @@ func (a *Agent) report() (Report, error) {
 		conf, _ := a.cfg.Log.Group(id).ConfState()
 		members := slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing(), conf.GetLearners())
 		sum := replica.EntrySum(a.cfg.Log.Group(id), state.LastIndex, state.LastTerm)
-		r.Copies[id] = Copy{LogState: state, Sum: sum, Left: len(members) > 0 && !slices.Contains(members, uint64(a.cfg.Folder.ID))}
+		damaged := a.cfg.Damaged != nil && a.cfg.Damaged(id)
+		r.Copies[id] = Copy{LogState: state, Sum: sum, Damaged: damaged, Left: len(members) > 0 && !slices.Contains(members, uint64(a.cfg.Folder.ID))}
 	}
 	for _, id := range a.cfg.Failed() {
 		c := r.Copies[id]

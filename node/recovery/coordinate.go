@@ -242,7 +242,7 @@ func (a *Agent) describe(p *Plan, all reports, moved map[covey.ShardID]covey.Nod
 		}
 	}
 	for id := range all.open() + 1 { // a pending shard has no mail to lose
-		shard := admin.RecoverShard{ID: id, Outcome: admin.ShardLost}
+		shard := admin.RecoverShard{ID: id, Outcome: admin.ShardLost, Warning: all.damageWarning(id)}
 		if source, c := all.newest(id); source != 0 {
 			shard.Outcome, shard.Source, shard.LastIndex = admin.ShardRecovered, source.String(), c.LastIndex
 		}

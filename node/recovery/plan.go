@@ -15,6 +15,7 @@
 package recovery
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -55,12 +56,18 @@ type Copy struct {
 	Failed bool   `json:",omitempty"` // the replica has stopped with an error
 	Left   bool   `json:",omitempty"` // the node is no longer a member, but has not deleted the replica yet
 	Sum    uint32 `json:",omitempty"` // replica.EntrySum of the last entry
+
+	Damaged bool `json:",omitempty"` // its database is known to be damaged, although it may still run
 }
 
 // better reports whether a shard should continue from c rather than from other.
 func (c Copy) better(other Copy) bool {
 	if c.Failed != other.Failed {
 		return other.Failed
+	}
+	sameLog := !c.Older(other.LogState) && !other.Older(c.LogState)
+	if sameLog {
+		return other.Damaged && !c.Damaged
 	}
 	return other.Older(c.LogState)
 }
@@ -104,6 +111,23 @@ func (all reports) newest(id covey.ShardID) (source covey.NodeID, best Copy) {
 		}
 	}
 	return source, best
+}
+
+// damageWarning says what damage may cost if a shard continues from its newest copy, or returns "".
+func (all reports) damageWarning(id covey.ShardID) string {
+	if all.planShard(id).Term == 0 { // no replica is discarded
+		return ""
+	}
+	source, best := all.newest(id)
+	if best.Damaged {
+		return fmt.Sprintf("it continues from the damaged database on node %s, and any other replica is deleted", source)
+	}
+	for _, node := range slices.Sorted(maps.Keys(all)) {
+		if c := all[node].Copies[id]; c.Failed && best.Older(c.LogState) {
+			return fmt.Sprintf("the stopped replica on node %s has newer changes, and is deleted", node)
+		}
+	}
+	return ""
 }
 
 // highest returns the highest shard that any survivor knows of, whether it is open or pending.

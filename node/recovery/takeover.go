@@ -25,7 +25,7 @@ func (a *Agent) checkTakeover(all reports, force, unfinished bool) (*admin.Takeo
 	}
 	for id := range all.open() + 1 {
 		// A new learner is a member in its own copy only once it has everything up to its admission.
-		if source, c := all.newest(id); (source == 0 || c.Failed || c.Left) && !a.cfg.Directory.Lost(id) {
+		if source, c := all.newest(id); (source == 0 || c.Failed || c.Damaged || c.Left) && !a.cfg.Directory.Lost(id) {
 			plan.Incomplete = append(plan.Incomplete, id)
 		}
 	}

@@ -23,6 +23,9 @@ type handover struct {
 // affects all its shards, because the leader serves their sessions. In a pair, only the operator moves
 // leadership. Unfit does not block.
 func (s *Service) Unfit(id covey.ShardID, node covey.NodeID) bool {
+	if node == s.cfg.Self && s.cfg.Directory.Shards() == 0 { // it waits for a new copy
+		return id != covey.DirectoryShard
+	}
 	affected := s.damaged(id, node) || s.damaged(covey.DirectoryShard, node)
 	return affected && !s.cfg.Directory.Standbys().Paired()
 }

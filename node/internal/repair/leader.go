@@ -61,12 +61,24 @@ func (s *Service) confirmRemoved(ctx context.Context, id covey.ShardID, node cov
 		return errAlsoDamaged(s.cfg.Self)
 	}
 	// The last entries before the removal may have been committed by this node and the damaged one alone.
+	current := 1
+	var silent covey.NodeID
 	for _, voter := range without(g.Voters, s.cfg.Self) {
-		if _, err := s.cfg.Links.Call(ctx, voter, cluster.MethodCatchUp, wire.AppendUint(nil, uint64(id))); err != nil {
-			return errSilent(voter)
+		if keepsUp(g, voter) && s.catchUp(ctx, id, voter) == nil {
+			current++
+		} else {
+			silent = voter
 		}
 	}
+	if current <= len(g.Voters)/2 {
+		return errSilent(silent)
+	}
 	return nil
+}
+
+func (s *Service) catchUp(ctx context.Context, id covey.ShardID, node covey.NodeID) error {
+	_, err := s.cfg.Links.Call(ctx, node, cluster.MethodCatchUp, wire.AppendUint(nil, uint64(id)))
+	return err
 }
 
 func (s *Service) situation(g replica.Status) situation {

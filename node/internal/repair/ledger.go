@@ -111,6 +111,13 @@ func (l *Ledger) Passed(id covey.ShardID, began time.Time) {
 // Damaged reports whether this node's replica of a shard is known to be damaged.
 func (l *Ledger) Damaged(id covey.ShardID) bool { return l.all()[id].damaged() }
 
+// Unusable is like Damaged, but is also true while the empty replica of a mailbox shard waits for its copy.
+// A node does not serve before it has the directory.
+func (l *Ledger) Unusable(id covey.ShardID) bool {
+	e := l.all()[id]
+	return e.damaged() || e.Stage == copying && id != covey.DirectoryShard
+}
+
 // all returns the entries, which the caller must not modify.
 func (l *Ledger) all() map[covey.ShardID]entry { return *l.entries.Load() }
 

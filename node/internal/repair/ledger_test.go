@@ -112,6 +112,18 @@ func TestRepairIsShown(t *testing.T) {
 	})
 }
 
+func TestRecoveryCancelsTheDropOfTheDirectory(t *testing.T) {
+	dir := t.TempDir()
+	l := ledgerIn(dir)
+	l.Report(covey.DirectoryShard, errBadPage)
+	if err := errors.Join(l.advance(covey.DirectoryShard, dropping), Startup{Ledger: ledgerIn(dir)}.Cancel()); err != nil {
+		t.Fatal(err)
+	}
+	if e := ledgerIn(dir).all()[covey.DirectoryShard]; e.Stage != found || e.tooSoon() {
+		t.Errorf("got %+v, want a finding whose repair can start again", e)
+	}
+}
+
 func TestFlippedBitChangesNoRecord(t *testing.T) {
 	stored := record{Shards: map[covey.ShardID]entry{1: {Stage: dropping, Cause: "<bad> page"}}, Peers: []string{"mail2:7000"}}.encode()
 	if _, err := decodeRecord(stored); err != nil {

@@ -21,7 +21,7 @@ type report map[covey.ShardID]bool
 
 // A decision is a leader's reply to a request for removal.
 type decision struct {
-	Removed bool   `json:"removed,omitempty"` // the replica is no member, and the voters have all that is committed
+	Removed bool   `json:"removed,omitempty"` // the replica is no member, and a majority has all that is committed
 	Waiting string `json:"waiting,omitempty"` // otherwise, why not
 }
 

@@ -45,14 +45,11 @@ func (s situation) allowsRemoval(node covey.NodeID) error {
 		}
 	}
 	votes := slices.Contains(g.Voters, node)
-	present := len(remaining)
-	if votes || slices.Contains(s.wanted, node) {
-		present++
-	}
+	joining := !votes && slices.Contains(s.wanted, node) // the shard cannot become complete without its repair
 	switch {
 	case g.Joint, s.switching:
 		return errChanging
-	case present < len(s.wanted): // as when another of five voters is being repaired
+	case len(g.Voters) < len(s.wanted) && !joining: // as when another of five voters is being repaired
 		return errChanging
 	case votes && len(remaining) < 2:
 		return errTwoVoters

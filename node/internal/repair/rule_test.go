@@ -27,6 +27,7 @@ func TestRemovalRule(t *testing.T) {
 		"standby of a damaged node":   {voters: nodes{1}, wanted: nodes{1}, alsoDamaged: 1, want: errAlsoDamaged(1)},
 		"standby in a switch":         {voters: nodes{1}, wanted: nodes{9}, switching: true, want: errChanging},
 		"standby in another's repair": {voters: nodes{1, 2}, wanted: nodes{1, 2, 3}, want: errChanging},
+		"growing to five":             {voters: nodes{1, 2, 3}, wanted: nodes{1, 2, 3, 4, 9}},
 		"two of three":                {voters: nodes{1, 2, 9}, wanted: nodes{1, 2, 9}, alsoDamaged: 2, want: errAlsoDamaged(2)},
 		"one of two":                  {voters: nodes{1, 9}, wanted: nodes{1, 9}, want: errTwoVoters},
 		"second of five":              {voters: nodes{1, 2, 3, 9}, wanted: nodes{1, 2, 3, 4, 9}, want: errChanging},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/internal/ctxtime"
@@ -29,6 +30,16 @@ func (s Startup) Possible() bool {
 }
 
 func (s Startup) confirmed() bool { return s.Ledger.all()[covey.DirectoryShard].Stage == dropping }
+
+// Cancel keeps a directory that was about to be dropped. Call it instead of Prepare in a recovery or restore,
+// after which the confirmation no longer holds: this replica may be the one that continues.
+func (s Startup) Cancel() error {
+	if !s.confirmed() {
+		return nil
+	}
+	s.Ledger.update(covey.DirectoryShard, func(e *entry) { e.Dropped = time.Time{} })
+	return s.Ledger.advance(covey.DirectoryShard, found)
+}
 
 // Prepare stores the addresses at which the node will look for its cluster. The node that created the
 // cluster has none otherwise. Call it before the links are opened.

@@ -195,7 +195,7 @@ func (s *Stopped) openShard(ctx context.Context, id covey.ShardID) (storage.Stat
 	if st := s.shards[id]; st != nil {
 		return st, nil
 	}
-	st, err := s.openCopy(id)
+	st, err := s.openCopy(storage.Config{Shard: id})
 	if err != nil {
 		return nil, err
 	}
@@ -212,9 +212,9 @@ func (s *Stopped) openShard(ctx context.Context, id covey.ShardID) (storage.Stat
 	return st, nil
 }
 
-// openCopy opens a new copy of a shard's database.
-func (s *Stopped) openCopy(id covey.ShardID) (storage.State, error) {
-	original := s.folder.ShardPath(id)
+// openCopy opens a new copy of a shard's database. It ignores cfg.Path.
+func (s *Stopped) openCopy(cfg storage.Config) (storage.State, error) {
+	original := s.folder.ShardPath(cfg.Shard)
 	leftovers, _ := fs.Glob(os.DirFS(s.temp), filepath.Base(original)+"*") // the pattern is valid
 	for _, name := range leftovers {
 		if err := os.RemoveAll(filepath.Join(s.temp, name)); err != nil {
@@ -225,7 +225,8 @@ func (s *Stopped) openCopy(id covey.ShardID) (storage.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return storage.Open(storage.Config{Shard: id, Path: path})
+	cfg.Path = path
+	return storage.Open(cfg)
 }
 
 // discardShards closes and deletes the temporary copies of the shards.

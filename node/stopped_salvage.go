@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/replica"
 	"github.com/covey-mail/covey/storage"
 	"github.com/covey-mail/covey/storage/seglog"
@@ -18,7 +19,11 @@ func (s *Stopped) Salvage(ctx context.Context, shard covey.ShardID) (*transfer.C
 	r := partialReplay{end: math.MaxUint64}
 	for backoff := uint64(0); ; backoff = 2*backoff + 1 {
 		var err error
-		if r.State, err = s.openCopy(shard); err != nil {
+		r.State, err = s.openCopy(storage.Config{Shard: shard})
+		if damage.Is(err) {
+			return s.salvageCheckpoint(shard)
+		}
+		if err != nil {
 			return nil, err
 		}
 		r.reached = 0
@@ -37,6 +42,16 @@ func (s *Stopped) Salvage(ctx context.Context, shard covey.ShardID) (*transfer.C
 		// Some writes are deferred, so an earlier command may be the one that touches the damage.
 		r.end = r.reached - min(backoff, r.reached)
 	}
+}
+
+// salvageCheckpoint reads a shard that cannot be loaded completely, as it was at its last checkpoint.
+func (s *Stopped) salvageCheckpoint(shard covey.ShardID) (*transfer.Client, error) {
+	st, err := s.openCopy(storage.Config{Shard: shard, MailOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	s.shards[shard] = st
+	return s.mail(), nil
 }
 
 // A partialReplay applies the commands below an index, and ignores the others.

@@ -77,6 +77,10 @@ type Config struct {
 	CacheBytes int64
 
 	Logger *slog.Logger // optional
+
+	// MailOnly makes Open skip the tables that reading folders and messages does not need, such as the
+	// queues. It is for a disposable copy of a damaged database, to which no command may be applied.
+	MailOnly bool
 }
 
 func (c Config) withDefaults() Config {

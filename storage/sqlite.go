@@ -52,6 +52,7 @@ func openMachine(cfg Config) (*machine, error) {
 		return nil, fmt.Errorf("open shard %d at %s: %w", cfg.Shard, cfg.Path, err)
 	}
 	m := newMachine(d)
+	d.mailOnly = cfg.MailOnly
 	d.load(m)
 	if d.err != nil {
 		err := fmt.Errorf("load shard %d from %s: %w", cfg.Shard, cfg.Path, d.err)
@@ -75,6 +76,7 @@ type database struct {
 	writing      bool          // a transaction is open
 	wrote        bool          // a write has been attempted; see damageGuard.read
 	readOnly     bool          // this is a copy that is being checked
+	mailOnly     bool          // see Config.MailOnly
 	noSpill      bool          // the transaction must not write to disk before it commits
 	ioFailed     bool          // after an I/O error, a successful fsync no longer proves that the WAL is on disk
 	frames       int           // pages in the WAL after the last commit
@@ -269,6 +271,9 @@ func (d *database) load(m *machine) {
 	}
 	for q := d.query("SELECT id FROM account"); q.next(); {
 		d.accountIDs.add(covey.AccountID(q.intAt(0)))
+	}
+	if d.mailOnly {
+		return
 	}
 	for q := d.query(filteredAccounts); q.next(); {
 		m.filtered.set(covey.AccountID(q.intAt(0)), true)

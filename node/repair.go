@@ -88,7 +88,7 @@ func (h repairHost) checkPages(ctx context.Context, id covey.ShardID) error {
 		return err
 	}
 	// Without checksums, only the invariants can reveal a bad page.
-	found, err := e.databases.Check(ctx, id)
+	found, err := e.databases.CheckThrottled(ctx, id)
 	if len(found) > 0 {
 		return found[0]
 	}

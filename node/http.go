@@ -25,8 +25,9 @@ type httpServer struct {
 	cancel context.CancelFunc // cancels all requests
 	done   sync.WaitGroup     // the Serve call
 
-	requests sync.RWMutex // held for reading by each request; guards closed
+	mu       sync.Mutex // guards closed, and additions to requests
 	closed   bool
+	requests sync.WaitGroup
 }
 
 // serveHTTP takes ownership of l and serves it until stop is called.
@@ -67,22 +68,32 @@ func logPanics(h http.Handler, log *slog.Logger) http.Handler {
 // wait for their handlers.
 func (s *httpServer) track(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.requests.RLock()
-		defer s.requests.RUnlock()
-		if s.closed {
+		if !s.admit() {
 			http.Error(w, "stopping", http.StatusServiceUnavailable)
 			return
 		}
+		defer s.requests.Done()
 		h.ServeHTTP(w, r)
 	})
+}
+
+// admit counts a new request, unless the server is stopping.
+func (s *httpServer) admit() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.requests.Add(1)
+	}
+	return !s.closed
 }
 
 // stop gives requests time to finish, then cancels them and waits for them to return.
 func (s *httpServer) stop() error {
 	t := time.AfterFunc(httpGrace, s.cancel)
-	s.requests.Lock()
+	s.mu.Lock()
 	s.closed = true
-	s.requests.Unlock()
+	s.mu.Unlock()
+	s.requests.Wait()
 	t.Stop()
 	s.cancel()
 	ctx, cancel := context.WithTimeout(context.Background(), httpFlush)

@@ -163,6 +163,15 @@ meetings:
 	@echo "To repeat: make meetings MEETINGS_SEED=$(MEETINGS_SEED) MEETINGS_SEEDS=$(MEETINGS_SEEDS) MEETINGS='$(MEETINGS)'"
 	$(RECORD) go test -count=1 -timeout 0 ./internal/calendar/meetingtest -meetings.seed $(MEETINGS_SEED) -meetings.seeds $(MEETINGS_SEEDS) $(MEETINGS)
 
+# Damages one place in a node's files, and compares every answer with an undamaged run. Each run has new seeds.
+# SETUP selects one of three, two-of-three, standby, main and single.
+DAMAGE_SEED := $(shell date +%s)000
+DAMAGE_SEEDS ?= 300
+.PHONY: damage
+damage:
+	@echo "To repeat: make damage DAMAGE_SEED=$(DAMAGE_SEED) DAMAGE_SEEDS=$(DAMAGE_SEEDS) SETUP=$(SETUP)"
+	$(RECORD) go test -C node/nodetest -timeout 2h -run '^TestDamageTrials$$/^$(SETUP)' -damage.seed $(DAMAGE_SEED) -damage.seeds $(DAMAGE_SEEDS)
+
 # Imports from Dovecot through a proxy that spoils its replies at random.
 # IMPORT='-import.seed 501' starts elsewhere.
 IMPORT_SEEDS ?= 500
@@ -258,6 +267,6 @@ mutate:
 # Runs every step even if one fails. Fuzzing comes last because it takes hours.
 NIGHTLY_FUZZTIME ?= 10m
 nightly:
-	failed=0; for target in build test check chart race scenarios scenarios-long browsers pods-long model meetings faulty-imports bench-rows-short powercut chaos outgrow round-trip round-trip-convert bench fuzz; do \
+	failed=0; for target in build test check chart race scenarios scenarios-long browsers pods-long model meetings damage faulty-imports bench-rows-short powercut chaos outgrow round-trip round-trip-convert bench fuzz; do \
 		$(RECORD) $(MAKE) -k $$target ROUNDS=200 CHAOS='-for 30m' FUZZTIME=$(NIGHTLY_FUZZTIME) || failed=1; \
 	done; exit $$failed

@@ -69,6 +69,8 @@ var faults = []fault{
 	{name: "F-90", what: "compaction and erasure", do: compactDuring(noFault), clean: true},
 	{name: "F-91", what: "compaction and erasure during a failure", do: compactDuring(anyFailure)},
 	{name: "F-92", what: "compaction and erasure on a full disk", do: compactDuring(fullDisk)},
+	{name: "F-93", what: "bit rot in a database", do: bitRot((*cluster).random, noFault)},
+	{name: "F-94", what: "bit rot in a database, and a failure during its repair", do: bitRot((*cluster).random, anyFailure)},
 }
 
 // needs returns a function for fault.unsupported that checks for a cgroup v1 controller.

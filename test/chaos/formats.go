@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+
+	"github.com/covey-mail/covey/internal/sqlitefile/pagesum"
 )
 
 // formats has the format versions in a data directory, by file. See docs/internals/formats.md.
@@ -19,6 +21,9 @@ const (
 	databaseVersionOffset = 60
 	segmentVersionOffset  = 8
 )
+
+// reservedOffset is where a database's header has the number of bytes per page that hold its checksum.
+const reservedOffset = 20
 
 var layoutVersion = regexp.MustCompile(`(?m)^version = (\d+)$`)
 
@@ -32,6 +37,7 @@ func readFormats(data string) (formats, error) {
 	found := make(formats)
 	for name, b := range databases {
 		found[name] = binary.BigEndian.Uint32(b[databaseVersionOffset:])
+		found[name+" checksums"] = uint32(b[reservedOffset])
 	}
 
 	identity, err := os.ReadFile(filepath.Join(data, "node.toml"))
@@ -55,6 +61,21 @@ func readFormats(data string) (formats, error) {
 	}
 	found["log"] = binary.LittleEndian.Uint32(newest[segmentVersionOffset:])
 	return found, nil
+}
+
+// hasChecksums returns an error unless all of a host's replicas have page checksums. It may be running.
+func (h *host) hasChecksums() error {
+	shards, _ := filepath.Glob(filepath.Join(h.data, "shards", "*.db")) // the pattern is valid
+	for _, name := range append(shards, filepath.Join(h.data, "directory.db")) {
+		b, err := os.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		if len(b) < pagesum.PageSize || b[reservedOffset] != pagesum.Reserved {
+			return fmt.Errorf("%s has no checksums", name)
+		}
+	}
+	return nil
 }
 
 func databaseChecksums(data string) (map[string]uint32, error) {

@@ -28,6 +28,7 @@ var pairFaults = []fault{
 	{name: "P-10", what: "main node destroyed, takeover, new standby", do: destroyMain},
 	{name: "P-11", what: "main node continues alone, takeover, rejoin", do: divergeAndRejoin, conflict: true},
 	{name: "P-12", what: "compaction and erasure during a failure", do: compactDuring(anyPairFailure)},
+	{name: "P-23", what: "bit rot in a database of the standby", do: bitRot((*cluster).standby, noFault)},
 }
 
 func (c *cluster) main() *host    { return c.hosts[0] }

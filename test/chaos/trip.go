@@ -61,7 +61,7 @@ func (t *trip) run(ctx context.Context, round func(fault) error) error {
 		{what: "second upgrade", do: t.upgradeAgain, clean: three},
 		{what: "finalization", do: t.finalizeAndCrash, skip: three || sameLevel},
 		{what: "finalization while a node is down", do: t.finalizeWithoutOne, skip: !three || sameLevel, conflict: true},
-		{what: "old version on finalized data", do: inOrder(t.awaitPacking, t.oldVersionExits, t.use), skip: sameLevel},
+		{what: "old version on finalized data", do: inOrder(t.awaitPacking, t.awaitChecksums, t.oldVersionExits, t.use), skip: sameLevel},
 		{what: "each version after a crash of the other", do: t.alternateAfterCrashes, skip: !sameLevel},
 	}
 	var rounds []fault

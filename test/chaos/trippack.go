@@ -51,6 +51,16 @@ func (t *trip) awaitPacking() error {
 	return nil
 }
 
+// awaitChecksums waits until every node has added checksums to its databases, without covey compact.
+func (t *trip) awaitChecksums() error {
+	for _, h := range t.c.hosts {
+		if err := t.await(h.name+" to add checksums", h.hasChecksums); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (t *trip) awaitProgress(h *host, what string, reached func(packtest.Progress) bool) error {
 	return t.await(h.name+" to "+what, func() error {
 		p, err := h.progress()

@@ -90,19 +90,56 @@ func (c *certs) needsSelfSigned() bool {
 	if err == nil {
 		err = checkSelfSignature(c.current.Leaf)
 	}
-	if err == nil || errors.Is(err, os.ErrPermission) {
+	if err == nil || errors.Is(err, os.ErrPermission) || c.isFromOperator() {
 		return false
 	}
-	c.log.Warn("the self-signed certificate or its key is damaged; creating a new one, which clients must accept again", "file", c.cert, "err", err)
+	c.log.Warn("the self-signed certificate or its key is damaged; renaming both to *.damaged and creating a new certificate, which clients must accept again", "file", c.cert, "err", err)
 	return true
 }
 
-const selfSignedOrganization = "Covey (self-signed)"
+// isFromOperator reports whether the certificate file has a certificate that Covey did not create.
+func (c *certs) isFromOperator() bool {
+	text, err := durable.ReadFile(c.fs, c.cert, maxPEMSize)
+	if err != nil {
+		return false
+	}
+	for block, rest := pem.Decode(listfile.Text(text)); block != nil; block, rest = pem.Decode(rest) {
+		if leaf, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return !isCoveyCertificate(leaf)
+		}
+	}
+	return false
+}
+
+// setAside renames a file, if it exists, without replacing one that was set aside earlier. Either may
+// be the only copy of an operator's key.
+func (c *certs) setAside(path string) error {
+	target := path + ".damaged"
+	for n := 2; ; n++ {
+		if _, err := c.fs.Stat(target); err != nil {
+			break
+		}
+		target = fmt.Sprintf("%s.damaged.%d", path, n)
+	}
+	if err := c.fs.Rename(path, target); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+const (
+	selfSignedOrganization = "Covey (self-signed)"
+	maxPEMSize             = 1 << 20 // bytes
+)
+
+func isCoveyCertificate(leaf *x509.Certificate) bool {
+	return slices.Contains(slices.Concat(leaf.Subject.Organization, leaf.Issuer.Organization), selfSignedOrganization)
+}
 
 // checkSelfSignature finds damage that parsing does not. It accepts any certificate that an operator
 // has put in place of Covey's own.
 func checkSelfSignature(leaf *x509.Certificate) error {
-	if !slices.Contains(slices.Concat(leaf.Subject.Organization, leaf.Issuer.Organization), selfSignedOrganization) {
+	if !isCoveyCertificate(leaf) {
 		return nil
 	}
 	return leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature)
@@ -157,14 +194,13 @@ func (c *certs) reloadWarnings() (list []string) {
 }
 
 func (c *certs) loadLocked() (err error) {
-	const maxSize = 1 << 20 // bytes
 	c.checked = c.now()
 	defer func() { c.failure = err }()
-	cert, err := durable.ReadFile(c.fs, c.cert, maxSize)
+	cert, err := durable.ReadFile(c.fs, c.cert, maxPEMSize)
 	if err != nil {
 		return err
 	}
-	key, err := durable.ReadFile(c.fs, c.key, maxSize)
+	key, err := durable.ReadFile(c.fs, c.key, maxPEMSize)
 	if err != nil {
 		return err
 	}
@@ -197,11 +233,10 @@ func (c *certs) lmtpClients() func() *x509.CertPool {
 }
 
 func (c *certs) loadClientsLocked() (err error) {
-	const maxSize = 1 << 20 // bytes
 	a := &c.clients
 	a.checked = c.now()
 	defer func() { a.failure = err }()
-	text, err := durable.ReadFile(c.fs, a.file, maxSize)
+	text, err := durable.ReadFile(c.fs, a.file, maxPEMSize)
 	if err != nil {
 		return err
 	}
@@ -242,6 +277,9 @@ func (c *certs) createSelfSigned(f *folder.Folder, host string) error {
 		return err
 	}
 	if err := f.FS.MkdirAll(f.Path("tls"), 0o700); err != nil {
+		return err
+	}
+	if err := errors.Join(c.setAside(c.cert), c.setAside(c.key)); err != nil {
 		return err
 	}
 	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pk})

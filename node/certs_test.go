@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -221,5 +222,42 @@ func TestFailedReloadIsAWarning(t *testing.T) {
 		if got := problemsAfterMove(file+".away", file); strings.Contains(got, "cannot reload") {
 			t.Errorf("with %s back: %q", file, got)
 		}
+	}
+}
+
+func TestOperatorKeyIsNeverOverwritten(t *testing.T) {
+	f := certFolder(t)
+	open := func() (*certs, error) { return openCerts(f, config(f.Dir), slog.New(slog.DiscardHandler)) }
+	write := func(name string, data []byte) {
+		t.Helper()
+		if err := os.WriteFile(f.Path("tls", name), data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect := func(name, want string) {
+		t.Helper()
+		if got, err := os.ReadFile(f.Path("tls", name)); string(got) != want {
+			t.Errorf("%s: got %q, %v; want %q", name, got, err, want)
+		}
+	}
+	own, err := open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := bytes.ReplaceAll(own.current.Leaf.Raw, []byte("Covey"), []byte("Other"))
+	write("cert.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other}))
+	write("key.pem", []byte("encrypted"))
+	if _, err := open(); err == nil {
+		t.Error("the operator's certificate was replaced")
+	}
+	expect("key.pem", "encrypted")
+
+	for range 2 {
+		write("cert.pem", []byte("garbage"))
+		if _, err := open(); err != nil {
+			t.Fatal(err)
+		}
+		expect("cert.pem.damaged", "garbage")
+		expect("key.pem.damaged", "encrypted")
 	}
 }

@@ -123,7 +123,7 @@ func (v *Verifier) eachMarked(ctx context.Context, fn func(storage.Mailbox, *tra
 			return covey.Errorf(covey.Unavailable, "folder %.100q was renamed or deleted during the copy", box.Name)
 		}
 		listed := 0
-		err := source.Messages(ctx, folders[i], func(m *transfer.Message) error {
+		err := eachIntact(ctx, source, folders[i], func(m *transfer.Message) error {
 			if m.UID >= box.UIDNext {
 				return nil
 			}
@@ -140,13 +140,23 @@ func (v *Verifier) eachMarked(ctx context.Context, fn func(storage.Mailbox, *tra
 	return nil
 }
 
+// eachIntact is like source.Messages, but fails at a gap or a salvaged message, which cannot be compared.
+func eachIntact(ctx context.Context, source transfer.Source, f transfer.Folder, fn func(*transfer.Message) error) error {
+	return source.Messages(ctx, f, func(m *transfer.Message) error {
+		if m.Err != nil {
+			return m.Err
+		}
+		return fn(m)
+	})
+}
+
 // findCopies needs no check of its listings: a copy that it overlooks only fails the verification.
 func (v *Verifier) findCopies(ctx context.Context) error {
 	account := v.Mail.Source(v.To)
 	folders, err := account.Folders(ctx)
 	for _, f := range folders {
 		if err == nil && strings.HasPrefix(f.Name, v.Below) {
-			err = account.Messages(ctx, f, func(m *transfer.Message) error { return v.read(m, v.found) })
+			err = eachIntact(ctx, account, f, func(m *transfer.Message) error { return v.read(m, v.found) })
 		}
 	}
 	if err == nil { // Copy does not store a message again that an administrator has removed

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/directory/password"
+	"github.com/covey-mail/covey/internal/option"
 	"github.com/covey-mail/covey/transfer"
 )
 
@@ -18,6 +19,10 @@ import (
 type directoryLoader struct {
 	*job
 	to *directory.Service
+
+	// incomplete has the domains that lost settings. Their accounts are disabled, because those settings
+	// may have restricted logins.
+	incomplete map[string]bool
 }
 
 // isInvalid reports whether an error of Load is about the page, and not about the new cluster.
@@ -39,6 +44,11 @@ func (l directoryLoader) load(ctx context.Context, page *directory.Dump) error {
 		}
 		return l.to.Load(ctx, page)
 	}
+	for i, a := range page.Accounts {
+		if l.incomplete[a.Address.Domain] {
+			page.Accounts[i].Disabled = true
+		}
+	}
 	pageErr := l.loadWhole(ctx, page)
 	if !isInvalid(pageErr) {
 		return pageErr
@@ -54,6 +64,9 @@ func (l directoryLoader) load(ctx context.Context, page *directory.Dump) error {
 		err := l.loadWhole(ctx, &r.page)
 		if isInvalid(err) {
 			l.problem(r.account, r.name, 0, err)
+			for _, d := range r.page.Domains {
+				l.incomplete[d.Name] = true
+			}
 		} else if err != nil {
 			return err
 		}
@@ -158,9 +171,23 @@ func (l directoryLoader) cleanAccount(a *directory.DumpedAccount) {
 	}
 	a.Authenticators = slices.DeleteFunc(a.Authenticators, func(v directory.DumpedAuthenticator) bool {
 		invalid := rejects(loginSetting, directory.DumpedAccount{Authenticators: []directory.DumpedAuthenticator{v}})
+		if err := checkOptions(v); err != nil && !invalid {
+			l.problem(a.ID, loginSetting, 0, err)
+			invalid = true
+		}
 		a.Disabled = a.Disabled || invalid
 		return invalid
 	})
+}
+
+// checkOptions returns an error if v holds an account's options, and they are invalid.
+func checkOptions(v directory.DumpedAuthenticator) error {
+	page := directory.Dump{Accounts: []directory.DumpedAccount{{Authenticators: []directory.DumpedAuthenticator{v}}}}
+	if !page.NeedsLevelOptions() { // v holds something else
+		return nil
+	}
+	_, err := option.Decode(v.Value)
+	return err
 }
 
 // A row is a page with one entry.
@@ -172,7 +199,7 @@ type row struct {
 
 func splitRows(d *directory.Dump) (rows []row) {
 	for one := range slices.Chunk(d.Domains, 1) {
-		rows = append(rows, row{0, "domain " + one[0].Name + " or its settings", directory.Dump{Domains: one}})
+		rows = append(rows, row{0, "domain " + one[0].Name + " or its settings, so its accounts were disabled", directory.Dump{Domains: one}})
 	}
 	for one := range slices.Chunk(d.Accounts, 1) {
 		name := fmt.Sprintf("the account; covey export id:%d --from can save its mail", one[0].ID)

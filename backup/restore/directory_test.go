@@ -16,8 +16,9 @@ import (
 func TestClusterSkipsInvalidDirectoryRows(t *testing.T) {
 	ctx, old := t.Context(), newCluster(t, 2)
 	check(t, old.dir.AddDomain(ctx, "example.org"))
+	check(t, old.dir.AddDomain(ctx, "example.net"))
 	accounts := map[string]transfer.Account{}
-	for _, name := range []string{"hash", "domain", "factor", "quota", "sound"} {
+	for _, name := range []string{"hash", "domain", "factor", "quota", "options", "setting", "sound"} {
 		accounts[name] = old.addAccount(name)
 		old.put(accounts[name], storage.Inbox, text(name))
 	}
@@ -25,11 +26,19 @@ func TestClusterSkipsInvalidDirectoryRows(t *testing.T) {
 		if h := page.Head; h != nil {
 			h.NextAccount, h.KeepDeleted = 2, -1
 		}
+		for i, d := range page.Domains {
+			if d.Name == "example.net" {
+				page.Domains[i].Settings = directory.DomainSettings{TwoFactor: true, Language: strings.Repeat("x", 999)}
+			}
+		}
 		if a := page.Accounts; a != nil {
 			a[0].Hash = "$argon2hd$damaged"
 			a[1].Address.Domain = "exaople.org"
 			a[2].Authenticators = []directory.DumpedAuthenticator{{Kind: 200, Value: []byte("x")}}
 			a[3].Quota = -1
+			const accountControl = directory.IdentityLink + 1
+			a[4].Authenticators = []directory.DumpedAuthenticator{{Kind: accountControl, Name: "options", Value: []byte("x")}}
+			a[5].Address.Domain = "example.net"
 		}
 	}
 	at := func(local string) directory.DumpedAddress {
@@ -54,16 +63,18 @@ func TestClusterSkipsInvalidDirectoryRows(t *testing.T) {
 	}
 	equal(t, "problems", problems.String(), `
 : time to keep deleted mail
+: domain example.net or its settings, so its accounts were disabled
 : alias empty@example.org
 domain@exaople.org: the account; covey export id:2 --from can save its mail
 factor@example.org: a login setting, so the account was disabled
 hash@example.org: password
+options@example.org: a login setting, so the account was disabled
 quota@example.org: quota`)
 	delete(accounts, "domain")
 	equal(t, "accounts", report.Accounts, len(accounts))
 	for name, a := range accounts {
 		equal(t, "the mail of "+name, c.subjects(c.locate(a), storage.Inbox), name)
-		equal(t, name+" is disabled", must(c.dir.ByID(ctx, a.ID)).Disabled, name == "factor")
+		equal(t, name+" is disabled", must(c.dir.ByID(ctx, a.ID)).Disabled, name == "factor" || name == "options" || name == "setting")
 	}
 	equal(t, "the valid alias", must(c.dir.Alias(at("info").Address())).Targets[0].Local, "sound")
 }

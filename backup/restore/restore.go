@@ -54,8 +54,9 @@ func Cluster(ctx context.Context, src *backup.Reader, to NewCluster, progress fu
 	if err != nil {
 		return Report{}, err
 	}
+	loader := directoryLoader{job: j, to: to.Directory, incomplete: map[string]bool{}}
 	err = src.Directory(ctx, func(page *directory.Dump) error {
-		if err := (directoryLoader{j, to.Directory}).load(ctx, page); err != nil {
+		if err := loader.load(ctx, page); err != nil {
 			return fmt.Errorf("%v", err) // without its kind: only damage that the Reader reports can be skipped
 		}
 		return nil

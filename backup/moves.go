@@ -43,11 +43,13 @@ func (b *run) watchMoves(ctx context.Context, shards int) error {
 		})
 	}
 	b.departures = make([]uint64, shards)
+	b.unwatched = make([]bool, shards)
 	deadline := time.Now().Add(b.cluster.Mail.RetryTimeout)
 	err := inParallel(shards, maxRequests, func(i int) error {
 		for {
 			moves, err := b.cluster.Mail.Moves(ctx, covey.ShardID(i+1))
 			if errors.Is(err, covey.Corrupt) { // no move can finish there either
+				b.unwatched[i] = true
 				return nil
 			}
 			if b.departures[i] = moves.Departures; err != nil || !slices.ContainsFunc(moves.Unfinished, betweenShards) {
@@ -80,7 +82,7 @@ func (b *run) setHold(ctx context.Context, shards int, until time.Time) {
 	})
 }
 
-// checkMoves returns errAccountMoved if an account has left a shard since watchMoves.
+// checkMoves returns errAccountMoved if an account may have left a shard since watchMoves.
 func (b *run) checkMoves(ctx context.Context) error {
 	return inParallel(len(b.shards), maxRequests, func(i int) error {
 		var before uint64 // 0 for a shard that was added since
@@ -88,10 +90,11 @@ func (b *run) checkMoves(ctx context.Context) error {
 			before = b.departures[i]
 		}
 		moves, err := b.cluster.Mail.Moves(ctx, b.shards[i].id)
-		if errors.Is(err, covey.Corrupt) {
+		corrupt := errors.Is(err, covey.Corrupt)
+		if corrupt && i < len(b.unwatched) && b.unwatched[i] {
 			return nil
 		}
-		if err == nil && moves.Departures != before {
+		if corrupt || err == nil && moves.Departures != before {
 			return errAccountMoved
 		}
 		return err

@@ -102,6 +102,7 @@ type run struct {
 	skipped     bool // see skip
 
 	departures []uint64 // of each shard, before the directory was read; see watchMoves
+	unwatched  []bool   // the shards whose departures were unreadable then
 	holdMoves  bool
 	holding    sync.WaitGroup
 

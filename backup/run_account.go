@@ -42,6 +42,10 @@ func (s *shardRun) copyAccount(ctx context.Context, f storage.Fingerprint, old a
 			return entry, err
 		}
 	}
+	if s.unverified { // the old records are reused only if the current ones are equal or unreadable
+		a.list = accountList{records: a.list.records}
+		intact = false
+	}
 	for i := range a.list.folders {
 		box := &a.list.folders[i]
 		a.oldPages = append(a.oldPages, box.pages...)

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"math"
 	"slices"
@@ -91,11 +92,7 @@ func (s *shardRun) eachAccount(ctx context.Context, fn func(storage.Fingerprint)
 // copyOrKeepAccount is like copyAccount, but returns the old entry, which may be zero, if the account
 // cannot be read.
 func (s *shardRun) copyOrKeepAccount(ctx context.Context, f storage.Fingerprint, old accountEntry) (accountEntry, error) {
-	base := old
-	if s.unverified {
-		base = accountEntry{}
-	}
-	entry, err := s.copyAccount(ctx, f, base)
+	entry, err := s.copyAccount(ctx, f, old)
 	if !s.run.isShardDamage(err) {
 		return entry, err
 	}
@@ -106,6 +103,37 @@ func (s *shardRun) copyOrKeepAccount(ctx context.Context, f storage.Fingerprint,
 	s.run.skip(lost)
 	old.sum = 0
 	return old, nil
+}
+
+// position returns the key by which the entry's queue is sorted, or 0 for the zero entry.
+func (q queueEntry) position() uint64 {
+	var key struct{ Number, Index uint64 } // of an Outgoing or a storage.Queued
+	if err := json.Unmarshal(q.envelope, &key); err != nil {
+		return 0
+	}
+	return max(key.Number, key.Index)
+}
+
+// keepQueueAfter adds the previous run's queue entries that follow the last readable one.
+func (s *shardRun) keepQueueAfter(ctx context.Context, w *chunkWriter, old []chunk, last uint64) error {
+	for _, c := range old {
+		entries, err := readList(ctx, s.run.reader, c.list, decodeQueue)
+		if isDamage(err) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		entries = slices.DeleteFunc(entries, func(q queueEntry) bool { return q.position() <= last })
+		if len(entries) == 0 {
+			continue
+		}
+		s.run.manifest.Queued += int64(len(entries))
+		if err := w.add(ctx, encodeQueue(entries)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // listWithoutChanges replaces AccountChanges, which fails if any of the account's tables is damaged.

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/pagesize"
 	"github.com/covey-mail/covey/mailbox"
 	"github.com/covey-mail/covey/storage"
 )
@@ -19,6 +20,8 @@ type shardDamage struct {
 	rows, prefixes         storage.UIDRange // in every mailbox
 	folders                covey.AccountID
 	records, mark, stopped bool
+	queueTails             bool // all but the first page
+	moves                  func() error
 }
 
 type damagedShards struct {
@@ -79,6 +82,27 @@ func (r damagedReader) BackupMark(repository string) ([]byte, error) {
 	return r.Reader.BackupMark(repository)
 }
 
+func (r damagedReader) OutgoingAfter(after uint64, limit int) ([]storage.OutgoingMessage, error) {
+	if r.queueTails && after > 0 {
+		return nil, errDamaged
+	}
+	return r.Reader.OutgoingAfter(after, limit)
+}
+
+func (r damagedReader) Queue(after uint64, limit int) ([]storage.Queued, error) {
+	if r.queueTails && after > 0 {
+		return nil, errDamaged
+	}
+	return r.Reader.Queue(after, limit)
+}
+
+func (r damagedReader) Moves() (storage.Moves, error) {
+	if r.moves != nil {
+		return storage.Moves{}, r.moves()
+	}
+	return r.Reader.Moves()
+}
+
 func TestRunWithDamagedShard(t *testing.T) {
 	const (
 		user     = " of user1@example.org"
@@ -102,6 +126,7 @@ func TestRunWithDamagedShard(t *testing.T) {
 		{"rows", shardDamage{rows: uids}, true, 10, []string{kept, "UIDs 7 to 8" + inbox}},
 		{"folders", shardDamage{folders: 1}, true, 8, []string{changes + user}},
 		{"records", shardDamage{records: true}, true, 12, []string{"the current filters and settings" + user}},
+		{"records and mark", shardDamage{records: true, mark: true}, true, 12, []string{"the current filters and settings" + user}},
 		{"stopped, first run", shardDamage{stopped: true}, false, 1, []string{outbound, delivery, "all mail" + user, "all mail of user3@example.org"}},
 		{"stopped", shardDamage{stopped: true}, true, 7, []string{outbound, delivery, changes + user, "all mail of user3@example.org"}},
 	} {
@@ -175,5 +200,35 @@ func TestRunSalvagesAroundHugeGap(t *testing.T) {
 	want := []Lost{{Account: address(1), Folder: "A", UID: 2, lastUID: 3e9, Reason: errDamaged.Error(), id: 1}}
 	if got.Messages != 3 || !slices.Equal(got.Lost, want) {
 		t.Errorf("got %+v, want 3 messages and %+v", got, want)
+	}
+}
+
+func TestRunKeepsQueueEntriesAfterDamage(t *testing.T) {
+	pagesize.Set(t, 2)
+	f := newFixture(t, 2, 2)
+	for range 5 {
+		f.apply(1, f.outgoing(1))
+	}
+	want := f.run().Queued
+	f.damage = &shardDamage{queueTails: true}
+	if got := f.run(); got.Queued != want || got.Unreadable != 2 {
+		t.Errorf("got %+v, want %d queued messages and 2 unreadable queues", got.Info, want)
+	}
+	f.expectIntact()
+}
+
+func TestRunRepeatsIfMovesBecomeUnreadable(t *testing.T) {
+	f := newFixture(t, 1, 1)
+	reads := 0
+	f.damage = &shardDamage{moves: func() error {
+		reads++
+		if reads == 1 {
+			return nil
+		}
+		return errDamaged
+	}}
+	f.run()
+	if reads != 4 {
+		t.Errorf("the moves were read %d times, want twice in each of two attempts", reads)
 	}
 }

@@ -116,13 +116,11 @@ const maxChunk = 128 << 10
 // copyQueue replaces the chunks of a queue with the entries that the read function delivers.
 func (s *shardRun) copyQueue(ctx context.Context, name string, chunks *[]chunk, read func(add func(queueEntry) error) error) error {
 	b := s.run
-	var oldEntries int64
 	for _, c := range *chunks {
 		old, err := readList(ctx, b.reader, c.list, decodeQueue)
 		if err != nil && !isDamage(err) {
 			return err
 		}
-		oldEntries += int64(len(old))
 		if s.unverified {
 			continue
 		}
@@ -139,7 +137,9 @@ func (s *shardRun) copyQueue(ctx context.Context, name string, chunks *[]chunk, 
 		}
 		return w.add(ctx, encodeQueue(entries))
 	}
+	var last queueEntry
 	err := read(func(q queueEntry) error {
+		last = q
 		batch, size = append(batch, q), size+len(q.envelope)
 		// The boundary depends only on the entry, so a change to the queue alters few chunks.
 		if mix(uint64(q.body.ID))%32 == 0 || size >= maxChunk {
@@ -147,16 +147,16 @@ func (s *shardRun) copyQueue(ctx context.Context, name string, chunks *[]chunk, 
 		}
 		return nil
 	})
-	if b.isShardDamage(err) {
+	damaged := b.isShardDamage(err)
+	if damaged {
 		b.skip(Lost{part: fmt.Sprintf("any messages in the %s queue of shard %d", name, s.id), Reason: err.Error()})
-		if len(w.chunks)+len(batch) == 0 {
-			b.manifest.Queued += oldEntries
-			return nil
-		}
 		err = nil
 	}
 	if err == nil {
 		err = flush()
+	}
+	if err == nil && damaged {
+		err = s.keepQueueAfter(ctx, w, *chunks, last.position())
 	}
 	*chunks = w.chunks
 	return err

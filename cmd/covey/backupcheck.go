@@ -278,7 +278,8 @@ func (c *backupPruneCmd) Run(ctx context.Context, io stdio) error {
 		}
 		d.warnVersioning(ctx, io)
 		if result.Spared != "" {
-			io.warn("keeping run %s, because all later runs are damaged or incomplete: make a new backup with `covey backup run`", result.Spared)
+			io.warn("keeping run %s, because all later runs are damaged or incomplete: run `covey backup run`; "+
+				"if it reports unreadable mail, repair or delete that mail (see `covey check`), and run it again", result.Spared)
 		}
 		for _, id := range result.Protected {
 			io.warn("keeping run %s, because it is being restored", id)

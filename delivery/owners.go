@@ -116,9 +116,13 @@ func (s *Service) membersAt(ctx context.Context, to covey.Address, when storage.
 	if !dir.DomainCreated(to.Domain).After(when.To) {
 		x.Accounts = slices.DeleteFunc(x.Accounts, func(a directory.Account) bool { return a.Origin == directory.FromCovey && a.Created.After(when.To) })
 	}
+	primary, err := directory.AliasIndex{Directory: dir}.AliasOf(to.Domain)
+	if err != nil {
+		return x, err
+	}
 	vacant := len(x.Accounts)+len(x.External) == 0
 	base, _ := to.Base()
-	for _, addr := range slices.Compact([]covey.Address{to, base, {Local: base.Local, Domain: cmp.Or(dir.AliasOf(to.Domain), to.Domain)}}) {
+	for _, addr := range slices.Compact([]covey.Address{to, base, {Local: base.Local, Domain: cmp.Or(primary, to.Domain)}}) {
 		former, err := dir.RetainedAt(addr)
 		if err != nil {
 			return x, err

@@ -65,7 +65,11 @@ func (s *Service) AdmitRejection(ctx context.Context, r *Rejection) error {
 	if err := s.cfg.Forward.checkActivated(r.Recipient); err != nil { // the notice would be sent in that domain's name
 		return err
 	}
-	if s.isList(r.Recipient) {
+	isList, err := s.isList(r.Recipient)
+	if err != nil {
+		return err
+	}
+	if isList {
 		return covey.Errorf(covey.Denied, "%s is a list", r.Recipient)
 	}
 	if err := s.cfg.Forward.checkAutomatic(owner.Account, r.Sender); err != nil {
@@ -93,16 +97,23 @@ func (s *Service) AdmitRejection(ctx context.Context, r *Rejection) error {
 }
 
 // isList reports whether an address is an alias that is marked as a list or restricted.
-func (s *Service) isList(to covey.Address) bool {
+func (s *Service) isList(to covey.Address) (bool, error) {
 	dir := s.cfg.Forward.Directory
-	if domain := dir.AliasOf(to.Domain); domain != "" {
+	domain, err := directory.AliasIndex{Directory: dir}.AliasOf(to.Domain)
+	if err != nil {
+		return false, err
+	}
+	if domain != "" {
 		to.Domain = domain
 	}
 	alias, err := dir.Alias(to)
-	if base, _ := to.Base(); err != nil {
+	if base, _ := to.Base(); errors.Is(err, covey.NotFound) {
 		alias, err = dir.Alias(base)
 	}
-	return err == nil && alias.Options&(directory.List|directory.MembersOnly|directory.NamedSenders) != 0
+	if errors.Is(err, covey.NotFound) {
+		return false, nil
+	}
+	return alias.Options&(directory.List|directory.MembersOnly|directory.NamedSenders) != 0, err
 }
 
 // NotifyRejection sends the notice for a rejection that AdmitRejection has admitted. Like Answer, it is

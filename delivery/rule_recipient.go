@@ -25,7 +25,11 @@ func RuleRecipient(dir *directory.Service, from mailrule.Origin, to covey.Addres
 		return r, nil
 	}
 	domain := dir.DomainName(to.Domain)
-	canonical := covey.Address{Local: to.Local, Domain: cmp.Or(dir.AliasOf(domain), domain)}
+	primary, err := directory.AliasIndex{Directory: dir}.AliasOf(domain)
+	if err != nil {
+		return r, err
+	}
+	canonical := covey.Address{Local: to.Local, Domain: cmp.Or(primary, domain)}
 	r.Addresses = append(r.Addresses, canonical)
 	base, _ := canonical.Base()
 	for _, name := range slices.Compact([]covey.Address{{Local: base.Local, Domain: domain}, base}) {

@@ -28,6 +28,7 @@ type site struct {
 	fixture
 	t      *testing.T
 	dir    *directory.Service
+	state  *directory.State
 	people map[string]directory.Account
 	down   map[covey.ShardID]error // what Config.Reachable returns
 	memory *memory.Budget
@@ -44,6 +45,7 @@ func newSite(t *testing.T, level uint32) *site {
 	s := &site{t: t, people: make(map[string]directory.Account)}
 	state, err := directory.OpenState(directory.Config{Path: filepath.Join(t.TempDir(), "directory.db")})
 	s.must(err)
+	s.state = state
 	t.Cleanup(func() { s.must(state.Close()) })
 	s.dir, err = directory.New(directory.ServiceConfig{State: state, Proposer: directorytest.Direct(state), Now: c.Now})
 	s.must(err)

@@ -482,10 +482,18 @@ func aliasedDomain(targets []covey.Address) string {
 	return ""
 }
 
-// AliasOf returns the domain for which the given domain is an alias, or "".
+// AliasOf returns the domain for which the given domain is an alias, or "". It also returns "" if the
+// directory cannot be read, so decisions about mail and permissions use AliasIndex.AliasOf.
 func (s *Service) AliasOf(domain string) string {
-	a, _ := s.Alias(covey.Address{Domain: domain})
-	return aliasedDomain(a.Targets)
+	target, _ := AliasIndex{s}.AliasOf(domain)
+	return target
+}
+
+// AliasOf is like Service.AliasOf, but returns an error if the directory cannot be read.
+func (x AliasIndex) AliasOf(domain string) (string, error) {
+	state := x.Directory.state
+	_, targets, err := state.lookup(speller{state}.stored(covey.Address{Domain: domain}))
+	return aliasedDomain(targets), err
 }
 
 // DomainAliases returns the domains that are aliases for the given domain, sorted by name.

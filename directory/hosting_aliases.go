@@ -24,9 +24,13 @@ func (h Hosting) SameDomain(a, b string) bool {
 	return slices.ContainsFunc(h.aliasChain(b), func(name string) bool { return slices.Contains(chain, name) })
 }
 
-// HasPlan reports whether a domain has a plan, or is an alias for a domain that has one.
+// HasPlan reports whether a domain has a plan, or is an alias for a domain that has one. A plan restricts
+// what is allowed, so a domain whose alias cannot be read counts as having one.
 func (h Hosting) HasPlan(name string) bool {
-	return h.hasRestricted() && slices.ContainsFunc(h.aliasChain(name), func(name string) bool { return h.Plan(name).IsSet() })
+	return h.hasRestricted() && slices.ContainsFunc(h.aliasChain(name), func(name string) bool {
+		_, err := AliasIndex{h.Directory}.AliasOf(name)
+		return err != nil || h.Plan(name).IsSet()
+	})
 }
 
 // HourlyLimit returns the Plan.HourlyRecipients that applies to a domain's mail, or 0, and the domain

@@ -31,7 +31,11 @@ func (s *Service) Postmaster(ctx context.Context, domain string) (Account, error
 			return Account{}, err
 		}
 	}
-	for _, name := range []string{s.DomainName(domain), s.AliasOf(domain)} {
+	primary, err := AliasIndex{s}.AliasOf(domain)
+	if err != nil {
+		return Account{}, err
+	}
+	for _, name := range []string{s.DomainName(domain), primary} {
 		if a, err := s.state.oldestAccount(name); err != nil {
 			return Account{}, err
 		} else if a != nil {

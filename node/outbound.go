@@ -75,6 +75,7 @@ func (n *Node) newOutbound() error {
 		Archiver: delivery.Archiver{Service: n.delivery}, DelayWarning: directory.MailSettings{Directory: e.directory}.DelayWarning,
 		Routes: &outbound.RouteConfig{
 			Table: e.directory.Routes, Account: e.directory.ByID, AliasOf: e.directory.AliasOf, Password: n.keys.OpenRoutePassword, HostsFile: lookupHostsFile,
+			LookupAlias: directory.AliasIndex{Directory: e.directory}.AliasOf,
 		},
 		Ask: func(ctx context.Context, node covey.NodeID, request []byte) ([]byte, error) {
 			return n.links.Call(ctx, node, cluster.MethodOutgoing, request)

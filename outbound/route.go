@@ -5,9 +5,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/covey-mail/covey"
@@ -17,13 +17,23 @@ import (
 	"github.com/covey-mail/covey/storage"
 )
 
-// A RouteConfig supplies what is needed to follow routes. All fields are required.
+// A RouteConfig supplies what is needed to follow routes. All fields but LookupAlias are required.
 type RouteConfig struct {
 	Table     func() *routing.Table
 	Account   func(context.Context, covey.AccountID) (directory.Account, error)
 	AliasOf   func(domain string) string // "" unless it is a domain alias
 	Password  func(sealed string) (string, error)
 	HostsFile func(name string) netip.Addr // the zero Addr if the name is left to DNS
+
+	// LookupAlias is like AliasOf, but can fail, which defers the mail.
+	LookupAlias func(domain string) (string, error)
+}
+
+func (c *RouteConfig) aliasOf(domain string) (string, error) {
+	if c.LookupAlias == nil {
+		return c.AliasOf(domain), nil
+	}
+	return c.LookupAlias(domain)
 }
 
 // A routeKey is the key of a route's site: the kind, the match and a hash of the hop, separated by
@@ -69,8 +79,15 @@ func (c *Config) routes() *routing.Table {
 	return c.Routes.Table()
 }
 
-// routeOf returns the route that a table has for a queued recipient.
+// routeOf is like lookupRoute, but returns no route after an error. That is enough for scheduling and
+// reports, because stillRouted is checked before anything is sent.
 func (c *Config) routeOf(table *routing.Table, m *storage.OutgoingMessage, to *storage.OutgoingRecipient) routeKey {
+	key, _ := c.lookupRoute(table, m, to)
+	return key
+}
+
+// lookupRoute returns the route that a table has for a queued recipient.
+func (c *Config) lookupRoute(table *routing.Table, m *storage.OutgoingMessage, to *storage.OutgoingRecipient) (routeKey, error) {
 	var route routing.Route
 	var found bool
 	local := c.localRouteOf(m, to)
@@ -80,34 +97,47 @@ func (c *Config) routeOf(table *routing.Table, m *storage.OutgoingMessage, to *s
 		route, found = table.ForDomain(routing.Application, to.Domain)
 		found = found && c.maySign(to.Domain, m) // a domain that was added again may have a new owner
 	case to.Forward.Member != 0:
-		if a, err := c.Routes.Account(context.Background(), to.Forward.Member); err == nil && a.OnOldServer {
+		a, err := c.Routes.Account(context.Background(), to.Forward.Member)
+		if err != nil && !errors.Is(err, covey.NotFound) {
+			return "", err
+		}
+		if err == nil && a.OnOldServer {
 			route, found = table.ForDomain(routing.Split, a.Address.Domain)
 		}
 	case local == "" && !c.staysHere(m, to) && !c.Local(to.Domain):
-		route, found = table.Outbound(c.senderDomain(table, m, to), to.Domain)
+		sender, err := c.senderDomain(table, m, to)
+		if err != nil && table.Has(routing.Sender) {
+			return "", err
+		}
+		route, found = table.Outbound(sender, to.Domain)
 	}
 	if !found {
-		return local
+		return local, nil
 	}
-	return keyOf(route)
+	return keyOf(route), nil
 }
 
 // senderDomain returns the domain of the account or alias that sends or forwards a message, unless a
 // route matches the envelope sender of a submission. It is empty for bounces and journal reports.
-func (c *Config) senderDomain(table *routing.Table, m *storage.OutgoingMessage, to *storage.OutgoingRecipient) string {
+func (c *Config) senderDomain(table *routing.Table, m *storage.OutgoingMessage, to *storage.OutgoingRecipient) (string, error) {
 	id, address := m.Account, m.Sender
 	if to.Forwarded() {
 		id, address = to.Forward.Account, to.Forward.Via
-	} else if r, ok := table.ForEnvelope(parseStoredAddress(address).Domain, c.Routes.AliasOf); ok {
-		return r.Match
+	}
+	domain := parseStoredAddress(address).Domain
+	primary, err := c.Routes.aliasOf(domain)
+	if err != nil {
+		return "", err
+	}
+	if r, ok := table.ForEnvelope(domain, func(string) string { return primary }); ok && !to.Forwarded() {
+		return r.Match, nil
 	}
 	if id != 0 {
-		if a, err := c.Routes.Account(context.Background(), id); err == nil {
-			return a.Address.Domain
+		if a, err := c.Routes.Account(context.Background(), id); !errors.Is(err, covey.NotFound) {
+			return a.Address.Domain, err
 		}
 	}
-	domain := parseStoredAddress(address).Domain // of an alias, or of an account that has been removed
-	return cmp.Or(c.Routes.AliasOf(domain), domain)
+	return cmp.Or(primary, domain), nil // of an alias, or of an account that has been removed
 }
 
 // byRouteAndLane splits each domain's due mail into parts that have one route and one lane.
@@ -154,11 +184,15 @@ func (c *Config) sharesQueue(site string) bool {
 }
 
 // stillRouted reports whether the route that the shard's leader chose applies to all of a job.
-func (c *Config) stillRouted(j *job) bool {
+func (c *Config) stillRouted(j *job) (bool, error) {
 	table := c.routes()
-	return !slices.ContainsFunc(j.Message.Recipients, func(to storage.OutgoingRecipient) bool {
-		return c.routeOf(table, &j.Message, &to) != j.Route
-	})
+	for _, to := range j.Message.Recipients {
+		key, err := c.lookupRoute(table, &j.Message, &to)
+		if err != nil || key != j.Route {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // nextHop returns the server of a route. Its address is zero if it must be looked up in DNS.

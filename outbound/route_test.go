@@ -162,3 +162,29 @@ func TestSenderRouteMatchesTheEnvelope(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreadableDomainAliasDefersMail(t *testing.T) {
+	var routes testRoutes
+	routes.Store(routing.NewTable(via(routing.Sender, "a.example", "127.0.0.3")))
+	var repaired atomic.Bool
+	configure := func(cfg *Config) {
+		routes.configure(cfg)
+		cfg.Routes.LookupAlias = func(string) (string, error) {
+			if !repaired.Load() {
+				return "", covey.Corrupt
+			}
+			return "a.example", nil
+		}
+	}
+	inBubble(t, func(s *sky) {
+		direct := s.serve("example.net", mxstub.Config{}, "127.0.0.2")
+		relay := s.serve("relay.example", mxstub.Config{}, "127.0.0.3")
+		s.leave("ann@alias.example", "1", &storage.Outgoing{Recipients: []storage.Addressee{{Address: "bob@example.net", Domain: "example.net"}}})
+		<-time.After(10 * time.Second)
+		repaired.Store(true)
+		s.within(time.Hour, "the retry", s.empty)
+		if d, r := len(direct.Mails()), len(relay.Mails()); d != 0 || r != 1 {
+			t.Errorf("%d sent directly and %d through the relay", d, r)
+		}
+	}, configure)
+}

@@ -95,7 +95,7 @@ func TestDueMailIsGroupedByRoute(t *testing.T) {
 		var j job
 		j.Message = messages[i]
 		j.Route = keyOf(relay)
-		if cfg.stillRouted(&j) != want {
+		if got, err := cfg.stillRouted(&j); err != nil || got != want {
 			t.Errorf("message %d: want still routed = %v", i+1, want)
 		}
 	}
@@ -143,5 +143,20 @@ func TestNextHopProtectsTheConnection(t *testing.T) {
 	}
 	if _, err := nextHop(other, other); !errors.Is(err, covey.Denied) {
 		t.Errorf("with an unreadable password: %v", err)
+	}
+}
+
+func TestUnreadableAccountIsNotTreatedAsRemoved(t *testing.T) {
+	cfg := routedConfig(via(routing.Sender, "example.org", "h"), via(routing.Split, "example.org", "h"))
+	cfg.Routes.Account = func(context.Context, covey.AccountID) (directory.Account, error) {
+		return directory.Account{}, covey.Corrupt
+	}
+	for _, f := range []storage.Forward{{}, {Member: unmoved}, {Via: "x@b.test", Account: 1}} {
+		var j job
+		j.Message.Account = 1
+		j.Message.Recipients = []storage.OutgoingRecipient{queuedFor("far.test", f)}
+		if routed, err := cfg.stillRouted(&j); routed || !errors.Is(err, covey.Corrupt) {
+			t.Errorf("%+v: got %v, %v", f, routed, err)
+		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 const (
 	senderStoppedReply = "the sending node stopped; the remote server may or may not have received the message"
 	unreadableReply    = "the queued message is temporarily unreadable"
+	routeUnknownReply  = "cannot choose a route: the directory is temporarily unreadable"
 )
 
 // routeFailures has a reply for each route, by name, that has deferred mail. It is read from the queue, so
@@ -45,7 +46,7 @@ func isDeferredByServer(to storage.OutgoingRecipient) bool {
 	}
 	ownReplies := []string{
 		keptPrefix, overLimitReply, onHold.text, routeChanged.text, fixedtext.AccountReleased, fixedtext.DomainResumed,
-		senderStoppedReply, unreadableReply, mailboxFullReply, directory.ErrMigrating.Error(),
+		senderStoppedReply, unreadableReply, routeUnknownReply, mailboxFullReply, directory.ErrMigrating.Error(),
 	}
 	return to.Reply != "" && !slices.ContainsFunc(ownReplies, func(own string) bool { return strings.Contains(to.Reply, own) })
 }

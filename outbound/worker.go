@@ -76,7 +76,11 @@ func (w *worker) send(j job) []storage.AttemptResult {
 		}
 		return results
 	}
-	if !s.cfg.stillRouted(&j) {
+	routed, err := s.cfg.stillRouted(&j)
+	if err != nil {
+		return s.failAll(j, to, failure{text: routeUnknownReply})
+	}
+	if !routed {
 		return s.failAll(j, to, routeChanged)
 	}
 	if j.Route.isLocal() {

@@ -94,8 +94,10 @@ func (l *ldapSource) find(ctx context.Context, addr covey.Address) (record, erro
 		return f, nil
 	}
 	// An entry for ann+news@ would otherwise divert that mail from the local account ann@.
-	if base, _ := addr.Base(); base != addr && createdInCovey(ctx, l.dir, base) {
-		return f, nil
+	if base, _ := addr.Base(); base != addr {
+		if local, err := createdInCovey(ctx, l.dir, base); local || err != nil {
+			return f, err
+		}
 	}
 	f, err := l.lookUp(ctx, addr)
 	if err == nil && !f.exists {
@@ -150,7 +152,10 @@ func (l *ldapSource) addTarget(ctx context.Context, f *record, e ldapuser.Entry)
 		f.notes = append(f.notes, to.String()+" is skipped: primary groups are expanded when all nodes have been upgraded")
 	case to != f.Address:
 		f.Targets = append(f.Targets, to)
-		if e.NoMailbox && l.dir.Local(to.Domain) && !createdInCovey(ctx, l.dir, to) {
+		if !e.NoMailbox || !l.dir.Local(to.Domain) {
+			return
+		}
+		if local, err := createdInCovey(ctx, l.dir, to); err == nil && !local {
 			f.notes = append(f.notes, fmt.Sprintf("member %s has no mailbox for %s: it is outside base or does not match user_filter", e.DN, to))
 		}
 	}

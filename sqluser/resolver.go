@@ -185,7 +185,12 @@ func (a *resolver) resolve(addr covey.Address, q *pendingLookup, last cacheEntry
 		outcome = "useless"
 		f.notes = []string{err.Error()}
 	default:
-		if f = yieldToLocal(ctx, a.dir, f); f.exists {
+		f, err = yieldToLocal(ctx, a.dir, f)
+		if err != nil {
+			ttl, outcome = retryInterval, "failed"
+			break
+		}
+		if f.exists {
 			ttl, outcome = cacheTTL, "found"
 		}
 		syncCtx, cancel := context.WithTimeout(a.ctx, queryTimeout)

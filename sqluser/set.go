@@ -133,7 +133,7 @@ func (s *Service) Try(ctx context.Context, text string, addr covey.Address) (Tri
 	}
 	f, err := db.find(ctx, addr.Key())
 	if err == nil {
-		f = yieldToLocal(ctx, s.dir, f)
+		f, err = yieldToLocal(ctx, s.dir, f)
 	}
 	t := Tried{External: f.External, There: f.exists, Password: f.Secret != "", Notes: append(f.notes, f.hints...)}
 	t.Secret, t.Policy.TOTP = "", nil

@@ -69,7 +69,7 @@ func (d *scope) ownsAddress(address string) bool {
 }
 
 // foreign reports whether an address leads to a local domain outside the scope. Addresses on other
-// servers are not foreign.
+// servers are not foreign. If the directory cannot be read, a local address is.
 func (d *scope) foreign(address string) bool {
 	_, domain, _ := naming.CutAddress(strings.Trim(address, "<> "))
 	dir := d.s.cfg.Directory
@@ -77,15 +77,20 @@ func (d *scope) foreign(address string) bool {
 	if !d.owns(domain) {
 		return dir.Local(domain)
 	}
-	return slices.ContainsFunc(d.aliasChain(domain), func(name string) bool { return !d.owns(name) })
+	chain, err := d.aliasChain(domain)
+	return err != nil || slices.ContainsFunc(chain, func(name string) bool { return !d.owns(name) })
 }
 
 // aliasChain returns a domain, the domain that it is an alias for, and so on.
-func (d *scope) aliasChain(domain string) (chain []string) {
-	for ; domain != "" && !slices.Contains(chain, domain); domain = d.s.cfg.Directory.AliasOf(domain) {
+func (d *scope) aliasChain(domain string) (chain []string, err error) {
+	for domain != "" && !slices.Contains(chain, domain) {
 		chain = append(chain, domain)
+		domain, err = directory.AliasIndex{Directory: d.s.cfg.Directory}.AliasOf(domain)
+		if err != nil {
+			return nil, err
+		}
 	}
-	return chain
+	return chain, nil
 }
 
 // ownedAt reports whether an address or domain is in the scope, and its domain had been added by the
@@ -132,7 +137,11 @@ func (d *scope) changeAddress(ctx context.Context, name string) error {
 	}
 	dir := d.s.cfg.Directory
 	base, _ := addr.Base()
-	for _, domain := range d.aliasChain(addr.Domain) {
+	chain, err := d.aliasChain(addr.Domain)
+	if err != nil {
+		return err
+	}
+	for _, domain := range chain {
 		for _, local := range []string{addr.Local, base.Local} {
 			a, err := dir.Lookup(ctx, covey.Address{Local: local, Domain: domain})
 			if err == nil {

@@ -14,7 +14,11 @@ func (d *scope) staysUnderPlan(name string) error {
 		return err
 	}
 	dir := d.s.cfg.Directory
-	if (directory.Hosting{Directory: dir}).HasPlan(dir.AliasOf(addr.Domain)) {
+	primary, err := directory.AliasIndex{Directory: dir}.AliasOf(addr.Domain)
+	if err != nil {
+		return err
+	}
+	if (directory.Hosting{Directory: dir}).HasPlan(primary) {
 		return covey.Errorf(covey.Denied, "%w", covey.Bound("only an operator can change a domain alias that falls under a plan"))
 	}
 	return nil

@@ -90,7 +90,11 @@ func (sc *scope) skipIfArchive(ctx context.Context, a *account) (err error) {
 // limitTo limits the scope to a domain, or to the domain for which it is an alias.
 func (sc *scope) limitTo(name string) error {
 	domain := sc.dir.DomainName(name)
-	if target := sc.dir.AliasOf(domain); target != "" {
+	target, err := directory.AliasIndex{Directory: sc.dir}.AliasOf(domain)
+	if err != nil {
+		return err
+	}
+	if target != "" {
 		domain = target
 	}
 	switch {

@@ -43,8 +43,9 @@ func (h repairHost) newService() *repair.Service {
 	e := &n.engine
 	return repair.New(repair.Config{
 		Self: n.dataDir.ID, Ledger: e.findings, Links: n.links, Host: e.host, Replicas: e.replicas, Directory: e.directory, Logger: n.log,
-		Check:   h.check,
-		Restart: func() { n.abort(restartToRepair{}) },
+		AcceptsOlderDisks: n.cfg.Cluster.AcceptOlderDisks,
+		Check:             h.check,
+		Restart:           func() { n.abort(restartToRepair{}) },
 	})
 }
 

@@ -15,6 +15,7 @@ const (
 	noLeaderAdvice    = "the repair waits until a sound replica leads the shard; start any node that is down, or see " + manual
 	upgradeAdvice     = "the repair starts when all nodes are upgraded and the upgrade is finalized"
 	tooSoonAdvice     = "it was already repaired in the last 24 hours, so the disk is probably failing; replace the disk, and then the node with `covey node replace`"
+	restoreAdvice     = "when the restore has finished, restart this node without accept_older_disks; it then repairs itself"
 	quorumAdvice      = "the repair restarts this node, so it waits until no other node is down or being repaired"
 	distantCopyAdvice = "only a permanent standby has another copy; once it has caught up, " + takeoverAdvice
 	switchAdvice      = "run `covey cluster switch`; this node then becomes the standby, and repairs itself"
@@ -30,6 +31,8 @@ func (s *Service) obstacle(id covey.ShardID, e entry, saveErr error) string {
 		return s.soleVoterAdvice(g)
 	case !s.enabled():
 		return upgradeAdvice
+	case id == covey.DirectoryShard && s.cfg.AcceptsOlderDisks:
+		return restoreAdvice
 	case e.tooSoon():
 		return tooSoonAdvice
 	case id == covey.DirectoryShard && g.Fault == nil && slices.ContainsFunc(s.cfg.Host.Status(), s.neededForQuorum):

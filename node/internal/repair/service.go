@@ -31,6 +31,8 @@ type Config struct {
 	Directory *directory.Service
 	Logger    *slog.Logger
 
+	AcceptsOlderDisks bool // with this setting, a start never drops the directory
+
 	// Check reads the pages and bodies of this node's replica of a shard, and returns nil if all are sound.
 	Check func(context.Context, covey.ShardID) error
 

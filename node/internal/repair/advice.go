@@ -20,7 +20,7 @@ const (
 	distantCopyAdvice = "only a permanent standby has another copy; once it has caught up, " + takeoverAdvice
 	switchAdvice      = "run `covey cluster switch`; this node then becomes the standby, and repairs itself"
 	takeoverAdvice    = "stop this node, and run `covey cluster takeover` on the standby"
-	lastCopyAdvice    = "there is no other replica to repair it from; run `covey check` to see what is affected, and restore that from a backup as " + manual + " describes"
+	lastCopyAdvice    = "there is no other replica to repair it from; see " + manual + " for `covey check --rebuild-packs`, and for saving and restoring the mail"
 )
 
 // obstacle returns why this node does not ask for the removal of a damaged replica, or "" if it does.

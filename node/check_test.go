@@ -101,7 +101,14 @@ func TestCheck(t *testing.T) {
 		}
 		writeFile(t, strings.Repeat("not a database ", 1000), name)
 		found("damaged database", where, offline())
-		if _, err := Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), name) {
+		started, err := Start(t.Context(), cfg)
+		if (err == nil) != (where == "shard 2: ") {
+			t.Errorf("start with %s damaged: got %v, want only the directory to prevent it", name, err)
+		}
+		if err == nil {
+			err = errors.Join(started.engine.host.Status()[2].Fault, started.Stop())
+		}
+		if err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("start on a damaged database: got %v, want an error that names %s", err, name)
 		}
 		writeFile(t, string(saved), name)

@@ -125,7 +125,7 @@ func (d *Doctor) CheckNode(s admin.Status) {
 			d.Add("standby", admin.FindingOK, cmp.Or(p.Hostname, p.Node)+" is in sync", "")
 		}
 	}
-	if s.Redundancy != nil {
+	if s.Redundancy != nil && s.Redundancy.Copies > 0 { // otherwise the cause has been reported
 		d.passUnlessReported("replicas", s.Redundancy.Summary())
 	}
 	if s.Upgrade != nil && s.Upgrade.Waiting {

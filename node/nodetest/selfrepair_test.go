@@ -209,8 +209,15 @@ func TestSelfRepairInPair(t *testing.T) {
 		r.wantRepaired(main)
 		paired(c, standby, main)
 
-		r.breakShard(standby, 1)
-		r.await(standby, admin.RepairDamaged, "covey cluster takeover")
+		main, standby = standby, main
+		standby.Stop()
+		r.WaitFor("the main node continues alone", func() bool { return main.Send(r.box.user, "one copy") == nil })
+		r.breakShard(main, 1)
+		standby.Start()
+		r.await(main, admin.RepairDamaged, "covey cluster takeover")
+		r.WaitFor("status shows what a takeover would lose", func() bool {
+			return slices.ContainsFunc(main.Status().Shards[1].Replicas, func(p admin.Replica) bool { return p.Node == standby.Name() && p.Lag > 0 })
+		})
 	})
 }
 

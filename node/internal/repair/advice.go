@@ -14,12 +14,12 @@ const (
 
 	noLeaderAdvice    = "the repair waits until a sound replica leads the shard; start any node that is down, or see " + manual
 	upgradeAdvice     = "the repair starts when all nodes are upgraded and the upgrade is finalized"
-	tooSoonAdvice     = "it was already repaired in the last 24 hours, so the disk is probably failing; replace the disk, and then the node with `covey node replace`"
-	restoreAdvice     = "when the restore has finished, restart this node without accept_older_disks; it then repairs itself"
-	quorumAdvice      = "the repair restarts this node, so it waits until no other node is down or being repaired"
+	tooSoonAdvice     = "it was already repaired in the last 24 hours, so the disk is probably failing; replace the disk, and then the node with `covey node replace OLD NEW`"
+	restoreAdvice     = "when the restore has finished, restart that node without accept_older_disks; it then repairs itself"
+	quorumAdvice      = "the repair restarts that node, so it waits until no other node is down or being repaired"
 	distantCopyAdvice = "only a permanent standby has another copy; once it has caught up, " + takeoverAdvice
-	switchAdvice      = "run `covey cluster switch`; this node then becomes the standby, and repairs itself"
-	takeoverAdvice    = "stop this node, and run `covey cluster takeover` on the standby"
+	switchAdvice      = "run `covey cluster switch`; the damaged node then becomes the standby, and repairs itself"
+	takeoverAdvice    = "stop the damaged node, and run `covey cluster takeover` on the standby; mail that the standby lacks may be lost, so see " + manual + " first"
 	lastCopyAdvice    = "there is no other replica to repair it from; see " + manual + " for `covey check --rebuild-packs`, and for saving and restoring the mail"
 )
 

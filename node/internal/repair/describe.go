@@ -41,7 +41,8 @@ func (l *Ledger) Collectors() []prometheus.Collector {
 			Name: "covey_databases_repaired", Help: "Databases on this node that were repaired in the last 24 hours.",
 		}, func() (n float64) {
 			for _, e := range l.all() {
-				if e.Stage == repaired && time.Since(e.Since) < minInterval {
+				recent := e.Stage == repaired && time.Since(e.Since) < minInterval
+				if recent || e.tooSoon() { // the latter is damaged again
 					n++
 				}
 			}

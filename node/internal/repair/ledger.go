@@ -3,6 +3,7 @@ package repair
 import (
 	"log/slog"
 	"maps"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -78,7 +79,8 @@ func (l *Ledger) Report(id covey.ShardID, err error) {
 	}
 	l.update(id, func(e *entry) {
 		if !e.damaged() {
-			*e = entry{Stage: found, Cause: textclean.Line(err.Error(), maxCause), Since: time.Now(), Dropped: e.Dropped}
+			cause, _, _ := strings.Cut(err.Error(), ": sqlite: ") // the statement means nothing to an operator
+			*e = entry{Stage: found, Cause: textclean.Line(cause, maxCause), Since: time.Now(), Dropped: e.Dropped}
 			l.log.Error("a database is damaged", "shard", uint32(id), "err", err)
 			l.kick()
 		}

@@ -12,7 +12,7 @@ import (
 // The reasons why a repair waits. Status shows them to the operator.
 var (
 	errChanging  = errors.New("the repair waits until the shard has all its replicas and they have stopped changing")
-	errTwoVoters = errors.New("the repair would leave the shard with one voter; add a node, or replace this one")
+	errTwoVoters = errors.New("the repair would leave the shard with one voter; add a node, or replace the damaged one")
 )
 
 func errSilent(node covey.NodeID) error {

@@ -93,7 +93,7 @@ func (s Startup) awaitRemoval(ctx context.Context, links *cluster.Links, log *se
 	}
 	// The cause is not wrapped, so that the general advice about corruption is not added to this.
 	if slices.Equal(state.Voters, []covey.NodeID{ledger.file.folder.ID}) {
-		return fmt.Errorf("the directory is damaged (%v): run `covey cluster takeover` on the standby", s.Damage)
+		return fmt.Errorf("the directory is damaged (%v): %s", s.Damage, takeoverAdvice)
 	}
 	if ledger.all()[id].tooSoon() {
 		return fmt.Errorf("the directory is damaged (%v): %s", s.Damage, tooSoonAdvice)

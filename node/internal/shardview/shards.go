@@ -125,6 +125,9 @@ func (s *Service) Merge(reports map[covey.NodeID][]admin.Shard) []admin.Shard {
 		}
 		sh.Unverified = sh.Leader != "" && sh.Leader != naming.Node(from)
 		addReplicaStates(&sh, views[id])
+		if sh.Leader == "" && sh.Stopped != "" {
+			addLagWithoutLeader(&sh, views[id])
+		}
 		sh.Wanted = naming.Nodes(s.cfg.Directory.Voters(id))
 		shards = append(shards, sh)
 	}
@@ -217,5 +220,21 @@ func addReplicaStates(sh *admin.Shard, views map[covey.NodeID]admin.Shard) {
 	sh.Restoring = restoring
 	if sh.Leader != "" {
 		sh.Waiting = nil
+	}
+}
+
+// addLagWithoutLeader shows how far each replica is behind the most advanced one. If a pair's main node has
+// stopped a shard, a takeover loses that much.
+func addLagWithoutLeader(sh *admin.Shard, views map[covey.NodeID]admin.Shard) {
+	commits := make(map[string]uint64)
+	var highest uint64
+	for node, view := range views {
+		commits[node.String()] = view.Commit
+		highest = max(highest, view.Commit)
+	}
+	for i, r := range sh.Replicas {
+		if commit, reported := commits[r.Node]; reported {
+			sh.Replicas[i].Lag = highest - commit
+		}
 	}
 }

@@ -35,7 +35,8 @@ func countCopies(shards []admin.Shard, up map[string]bool, replicas int) *admin.
 			if p.Learner {
 				continue
 			}
-			keepsUp := !p.Silent && !p.Copying && !p.Stopped && !p.Damaged && p.Behind == nil
+			unusable := p.Damaged && p.Node != sh.Leader // a damaged leader still serves what it can read
+			keepsUp := !p.Silent && !p.Copying && !p.Stopped && !unusable && p.Behind == nil
 			current := keepsUp && !slices.Contains(sh.Differ, p.Node) && !slices.Contains(sh.Restoring, p.Node)
 			voters++
 			if current && up[p.Node] {

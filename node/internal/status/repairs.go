@@ -37,6 +37,13 @@ func addRepairs(status *admin.Status) {
 	}
 }
 
+// damageAdvice replaces the advice to wait for replicas, because a repair may be blocked.
+const damageAdvice = "follow the advice about the damaged database"
+
+func hasDamage(status *admin.Status) bool {
+	return slices.ContainsFunc(status.Repairs, func(r admin.Repair) bool { return r.State == admin.RepairDamaged })
+}
+
 func explainRepair(r admin.Repair, node string) admin.Finding {
 	subject := fmt.Sprintf("the database of shard %d on %s", r.Shard, node)
 	if r.Shard == covey.DirectoryShard {
@@ -58,11 +65,12 @@ func explainRepair(r admin.Repair, node string) admin.Finding {
 	return f
 }
 
-// labelOf names a node by its ID and, if that is known, its host name.
+// labelOf names a node by its host name, or by its ID if that is unknown or ambiguous.
 func labelOf(status *admin.Status, node string) string {
 	for _, p := range status.Peers {
-		if p.Node == node {
-			return "node " + admin.NodeLabel(node, p.Hostname)
+		namesake := func(q admin.Peer) bool { return q.Hostname == p.Hostname && q.Node != node }
+		if p.Node == node && p.Hostname != "" && !slices.ContainsFunc(status.Peers, namesake) {
+			return "node " + p.Hostname
 		}
 	}
 	return "node " + node

@@ -17,7 +17,7 @@ func TestOnlyAnUnfinishedRepairIsAProblem(t *testing.T) {
 		if len(s.Repairs) != 1 || len(s.Warnings) != 1 || len(s.Problems) != problems {
 			t.Fatalf("%s: got %+v", state, s)
 		}
-		if line := s.Warnings[0].Line(); !strings.Contains(line, "the directory on node a1 (mail1)") || !strings.Contains(line, "bad page") {
+		if line := s.Warnings[0].Line(); !strings.Contains(line, "the directory on node mail1") || !strings.Contains(line, "bad page") {
 			t.Errorf("%s: got %q", state, line)
 		}
 	}

@@ -135,6 +135,9 @@ func (s *Service) addStandbyStatus(status *admin.Status, pair pairView) {
 			continue
 		}
 		if f, found := explainStandby(status.Peers[i], main, time.Now()); found {
+			if f.Code == admin.CodeStandbyBehind && hasDamage(status) {
+				f.Fix = damageAdvice
+			}
 			if slices.ContainsFunc(status.Shards, func(sh admin.Shard) bool { return slices.Contains(sh.Differ, p.Node) }) {
 				f.Fix = `it will not catch up; see "Replicas differ" in docs/guides/troubleshooting.md`
 			}

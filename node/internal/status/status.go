@@ -140,7 +140,7 @@ func (s *Service) problems(shards []admin.Shard) (lines []string) {
 	for _, sh := range shards {
 		for _, r := range sh.Replicas {
 			id, err := covey.ParseNodeID(r.Node)
-			if r.Behind == nil || err != nil || r.Standby { // see addStandbyStatus
+			if r.Behind == nil || err != nil || r.Standby || r.Damaged { // see addStandbyStatus and addRepairs
 				continue
 			}
 			i := slices.IndexFunc(lags, func(l cluster.Lag) bool { return l.Node == id })

@@ -49,6 +49,9 @@ func (s *Service) addWarnings(status *admin.Status, pair pairView) {
 	status.Redundancy = s.redundancy(status.Shards, pair)
 	if status.Redundancy != nil && len(status.Redundancy.Short) > 0 && !status.Redundancy.Pair {
 		f := s.explainShort(status.Redundancy)
+		if f.Code == admin.CodeCopiesMissing && hasDamage(status) {
+			f.Fix = damageAdvice
+		}
 		noteStoppedQuorum(&f, status.Shards)
 		addProblem(status, f)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/packing"
@@ -55,7 +56,7 @@ func (c *checker) databases(f *folder.Folder, log *seglog.Log) {
 		} else {
 			c.checkLogContinuity("directory", st, log.Group(covey.DirectoryShard))
 			c.problem("directory", directory.Inspector{State: st}.Verify(c.ctx))
-			c.problems("directory", st.Check(c.ctx))
+			c.database("directory", covey.DirectoryShard, st.Check)
 			c.problem("directory", st.Close())
 		}
 	}
@@ -125,9 +126,10 @@ func (n *Node) check(ctx context.Context) admin.CheckResult {
 }
 
 type checker struct {
-	ctx    context.Context
-	res    admin.CheckResult
-	repair func(covey.ShardID, covey.BodyID) // schedules the repair of a message body; nil when offline
+	ctx     context.Context
+	res     admin.CheckResult
+	damaged string                            // the last database that was reported as damaged
+	repair  func(covey.ShardID, covey.BodyID) // schedules the repair of a message body; nil when offline
 
 	checkCopy func(context.Context, covey.ShardID) ([]error, error) // nil when offline, like the fields below
 	upkeep    *upkeep.Service
@@ -137,6 +139,9 @@ type checker struct {
 // database checks a database. On a running node it checks a copy if that fits, because inPlace
 // blocks the shard.
 func (c *checker) database(name string, id covey.ShardID, inPlace func(context.Context) []error) {
+	if c.damaged == name {
+		return // unreadable rows would look like violated invariants
+	}
 	if c.checkCopy == nil {
 		c.problems(name, inPlace(c.ctx))
 		return
@@ -183,9 +188,20 @@ func (c *checker) problems(where string, errs []error) {
 	}
 }
 
-// problem records err, unless it is nil or a cancellation.
+// problem records err, unless it is nil, a cancellation or already reported.
 func (c *checker) problem(where string, err error) {
-	if err != nil && !errors.Is(err, context.Canceled) {
-		c.res.Problems = append(c.res.Problems, where+": "+packing.WithRepair(err).Error())
+	if err == nil || errors.Is(err, context.Canceled) {
+		return
 	}
+	text := where + ": " + packing.WithRepair(err).Error()
+	if damage.Is(err) && where != "log" {
+		if c.damaged == where {
+			return
+		}
+		c.damaged = where
+		if where != "directory" {
+			text += "; the SHARD column of `covey user list` on a running node shows which accounts may be affected"
+		}
+	}
+	c.res.Problems = append(c.res.Problems, text)
 }

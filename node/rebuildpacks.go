@@ -45,7 +45,7 @@ func RebuildPacks(ctx context.Context, dataDir string) (notes []string, err erro
 		if errors.Is(err, covey.DiskFull) {
 			notes = append(notes, fmt.Sprintf("shard %d: not repaired: %v; free disk space and retry", id, err))
 		} else if err != nil && ctx.Err() == nil {
-			notes = append(notes, fmt.Sprintf("shard %d: not repaired: %v; save its accounts with `covey export`, and restore a backup with `covey restore`", id, err))
+			notes = append(notes, fmt.Sprintf("shard %d: not repaired: %v; see docs/guides/damage.md before you run `covey restore`", id, err))
 		}
 	}
 	return notes, ctx.Err()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -36,10 +37,24 @@ type Stopped struct {
 	state     *directory.State
 	directory *directory.Service
 	shards    stoppedShards
+	salvaging bool // the directory is outdated or nil
 }
 
 // OpenStopped locks a data directory. It returns ErrLocked if a node is running there.
-func OpenStopped(ctx context.Context, dataDir string) (_ *Stopped, err error) {
+func OpenStopped(ctx context.Context, dataDir string) (*Stopped, error) {
+	s, err := openStoppedLog(dataDir)
+	if err != nil {
+		return nil, err
+	}
+	r := directoryReplay{end: math.MaxUint64}
+	if err := r.open(ctx, s); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// openStoppedLog returns a Stopped that has no directory yet.
+func openStoppedLog(dataDir string) (_ *Stopped, err error) {
 	s := &Stopped{shards: make(stoppedShards)}
 	if s.folder, err = openStoppedFolder(dataDir); err != nil {
 		return nil, err
@@ -59,18 +74,7 @@ func OpenStopped(ctx context.Context, dataDir string) (_ *Stopped, err error) {
 	if s.temp, err = os.MkdirTemp("", exportPrefix(s.folder)); err != nil {
 		return nil, fmt.Errorf("create a temporary directory (set TMPDIR to move it): %w", err)
 	}
-	path, err := s.copyDatabase(s.folder.Path("directory.db"))
-	if err != nil {
-		return nil, err
-	}
-	if s.state, err = directory.OpenState(directory.Config{Path: path}); err != nil {
-		return nil, err
-	}
-	if err := replica.ApplyLog(ctx, s.log, covey.DirectoryShard, s.state); err != nil {
-		return nil, err
-	}
-	s.directory, err = directory.New(directory.ServiceConfig{State: s.state, Proposer: noProposals{}})
-	return s, err
+	return s, nil
 }
 
 // exportPrefix begins the name of the directory with a node's temporary copies.
@@ -104,6 +108,12 @@ func (s *Stopped) Close() error {
 // returns the path of the copy.
 func (s *Stopped) copyDatabase(path string) (string, error) {
 	dir, name := filepath.Split(path)
+	leftovers, _ := fs.Glob(os.DirFS(s.temp), name+"*") // the pattern is valid
+	for _, old := range leftovers {
+		if err := os.RemoveAll(filepath.Join(s.temp, old)); err != nil {
+			return "", err
+		}
+	}
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return "", err
@@ -135,6 +145,13 @@ func copyToNewFile(to, from string) error {
 
 // FindAccount is like the admin.FindAccount operation of a running node.
 func (s *Stopped) FindAccount(ctx context.Context, name string) (found admin.Found, err error) {
+	if s.salvaging {
+		return s.findInShards(ctx, name)
+	}
+	return s.findInDirectory(ctx, name)
+}
+
+func (s *Stopped) findInDirectory(ctx context.Context, name string) (found admin.Found, err error) {
 	var current directory.Account
 	var retained []directory.Retained
 	if digits, ok := strings.CutPrefix(name, "id:"); ok {
@@ -214,14 +231,7 @@ func (s *Stopped) openShard(ctx context.Context, id covey.ShardID) (storage.Stat
 
 // openCopy opens a new copy of a shard's database. It ignores cfg.Path.
 func (s *Stopped) openCopy(cfg storage.Config) (storage.State, error) {
-	original := s.folder.ShardPath(cfg.Shard)
-	leftovers, _ := fs.Glob(os.DirFS(s.temp), filepath.Base(original)+"*") // the pattern is valid
-	for _, name := range leftovers {
-		if err := os.RemoveAll(filepath.Join(s.temp, name)); err != nil {
-			return nil, err
-		}
-	}
-	path, err := s.copyDatabase(original)
+	path, err := s.copyDatabase(s.folder.ShardPath(cfg.Shard))
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 func Inspect(st State) (inspect.Database, error) {
 	s, ok := st.(*shard)
 	if !ok || s.reopen == nil {
-		return nil, covey.Errorf(covey.Invalid, "inspect: the shard has no database file")
+		return nil, noDatabaseError(st)
 	}
 	return inspector{s}, nil
 }

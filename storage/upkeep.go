@@ -11,7 +11,7 @@ type upkeep struct{ s *shard }
 func newUpkeep(st State) (upkeep, error) {
 	s, ok := st.(*shard)
 	if !ok || s.reopen == nil {
-		return upkeep{}, covey.Errorf(covey.Invalid, "the shard has no database file")
+		return upkeep{}, noDatabaseError(st)
 	}
 	return upkeep{s}, nil
 }

@@ -21,7 +21,7 @@ import (
 func Vacuum(ctx context.Context, st State) error {
 	s, ok := st.(*shard)
 	if !ok || s.reopen == nil {
-		return covey.Errorf(covey.Invalid, "vacuum: the shard has no database file")
+		return noDatabaseError(st)
 	}
 	v := vacuum{s: s, file: sqlitefile.Vacuum{FS: s.cfg.FS, Path: s.cfg.Path, VFS: s.cfg.VFS}}
 	if err := v.run(ctx); err != nil {

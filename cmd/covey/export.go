@@ -156,6 +156,11 @@ func (c *exportCmd) hasNewOwner(ctx context.Context, a admin.Account, cluster st
 
 func (c *exportCmd) fromStopped(ctx context.Context, io stdio, dir string) error {
 	stopped, err := node.OpenStopped(ctx, dir)
+	if cause := err; errors.Is(cause, core.Corrupt) {
+		if stopped, err = node.SalvageStopped(ctx, dir); err == nil {
+			io.warn("the directory database is damaged, so an address may be unknown or select its previous owner: %v", cause)
+		}
+	}
 	if err != nil {
 		return err
 	}

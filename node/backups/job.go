@@ -207,7 +207,7 @@ func (j *job) report(ctx context.Context, o admin.BackupOutcome) {
 func Outcome(destination string, info backup.Info) admin.BackupOutcome {
 	o := admin.BackupOutcome{Run: info.ID, Destination: destination, Started: info.Started, Finished: info.Finished, Messages: info.Messages}
 	if info.Unreadable > 0 {
-		o.Error = fmt.Sprintf("run %s lacks messages that the cluster could not read (%d): run `covey check`; if no replica has them, restore them from an earlier run with `covey restore --account ADDRESS --at TIME`", info.ID, info.Unreadable)
+		o.Error = fmt.Sprintf("run %s lacks messages, folders or whole accounts that the cluster could not read (read errors: %d): run `covey check`; if no replica has them, restore them from an earlier run with `covey restore --account ADDRESS --at TIME`", info.ID, info.Unreadable)
 	}
 	return o
 }

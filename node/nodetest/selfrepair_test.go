@@ -293,22 +293,17 @@ func TestSelfRepairDuringUpgrade(t *testing.T) {
 		for range 3 {
 			n := c.Node()
 			n.Level = directory.LevelRules
+			n.Config.Node.Zone = fmt.Sprint("zone", n.number)
 			n.Start()
 		}
 		c.AddUsers()
 		r := newRepairRig(t, c)
 		victim := c.nodes[0]
+		MustRun(t, victim, ops.ClusterSet, admin.Settings{LeaderZone: &victim.Config.Node.Zone})
 		r.breakPacks(victim)
 		c.WaitFor("the damaged node leads", func() bool {
-			c.Settle()
 			leader, _ := leaderOf(t, c, r.box.user)
-			if leader != victim && !victim.Logged("a database is damaged") {
-				leader.Kill()
-				ctxtime.Sleep(t.Context(), 3*time.Second)
-				leader.Start()
-				return false
-			}
-			return true
+			return leader == victim || victim.Logged("a database is damaged")
 		})
 		r.box.wantUnchanged(t, c.nodes[1]) // the failed read makes it give up the leadership
 		r.await(victim, admin.RepairDamaged, "upgrade is finalized")

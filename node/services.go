@@ -123,7 +123,7 @@ func (n *Node) startServices(context.Context) error {
 	n.startSpamFilter()
 	n.packing = packing.New(packing.Config{
 		Level: e.directory.Level, Shards: e.replicas.Copy, Checkpoint: e.host.Checkpoint, NearlyFull: n.disk.nearlyFull,
-		PackAfter: time.Duration(n.cfg.Limits.PackAfter), Logger: n.cfg.Logger.With("component", "packing"),
+		PackAfter: time.Duration(n.cfg.Limits.PackAfter), Damaged: e.findings.Damaged, Logger: n.cfg.Logger.With("component", "packing"),
 	})
 	n.metrics.MustRegister(n.packing.Collectors()...)
 	n.startJobs(afterServices)

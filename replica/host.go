@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/covey-mail/covey"
+	"github.com/covey-mail/covey/internal/damage"
 	"github.com/covey-mail/covey/internal/memory"
 )
 
@@ -131,7 +132,7 @@ func (l *loop) closeMachines(healthy bool) error {
 			continue
 		}
 		if healthy && g.stopReason() == nil {
-			if err := g.checkpoint(); err != nil {
+			if err := g.checkpoint(); err != nil && !damage.Is(err) { // as in closeMachine
 				errs = append(errs, err)
 			}
 		}

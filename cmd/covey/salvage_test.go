@@ -37,6 +37,7 @@ var salvageAlice, salvageBob = transfer.Account{ID: 1, Shard: 1}, transfer.Accou
 func newSalvageSite(t *testing.T) *salvageSite {
 	s := &salvageSite{t: t, data: t.TempDir(), repository: t.TempDir(), key: filepath.Join(t.TempDir(), "key")}
 	s.start()
+	s.run(0, "compact") // otherwise the layout of a new shard depends on how soon the test stops the node
 	s.run(0, "domain", "add", "example.org")
 	for _, address := range []string{"alice@example.org", "bob@example.org"} {
 		_, err := call(t.Context(), dataFlags{Data: s.data}, ops.UserAdd, admin.UserRequest{Address: address, Hash: &cheapHash})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -88,6 +89,7 @@ func (w *worker) workUntil(ctx context.Context, end time.Time) {
 // refresh updates the tasks from the node's replicas. A snapshot can undo a conversion at any time.
 func (w *worker) refresh() {
 	shards := w.shards()
+	maps.DeleteFunc(shards, func(id covey.ShardID, _ shard) bool { return w.cfg.Damaged != nil && w.cfg.Damaged(id) })
 	w.tasks = slices.DeleteFunc(w.tasks, func(t *task) bool { return shards[t.id] != t.shard })
 	for _, t := range w.tasks {
 		delete(shards, t.id)

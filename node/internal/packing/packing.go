@@ -27,6 +27,10 @@ type Config struct {
 	NearlyFull func() bool                                // whether work must pause for lack of disk space
 	PackAfter  time.Duration                              // the age at which a message is packed
 	Logger     *slog.Logger
+
+	// Damaged reports whether the background job must leave a shard alone, because a write that met its
+	// damage would stop it. It may be nil.
+	Damaged func(covey.ShardID) bool
 }
 
 // A Service converts and packs the shards of one node. It is safe for concurrent use.

@@ -3,6 +3,8 @@ package packing
 import (
 	"testing"
 	"time"
+
+	"github.com/covey-mail/covey"
 )
 
 func (f *fixture) wantProgress(want string) {
@@ -33,6 +35,17 @@ func TestConversionPausesOnNearlyFullDisk(t *testing.T) {
 		f.wait(5 * time.Minute)
 		small.want(100, 100)
 		f.wantProgress("")
+	})
+}
+
+func TestDamagedShardIsLeftAlone(t *testing.T) {
+	withFixture(t, func(_ *testing.T, f *fixture) {
+		damaged, sound := f.add(1), f.add(2)
+		f.cfg.Damaged = func(id covey.ShardID) bool { return id == 1 }
+		f.start()
+		f.wait(5 * time.Minute)
+		damaged.want(0, 0)
+		sound.want(100, 100)
 	})
 }
 

@@ -17,7 +17,7 @@ func (i Inspector) report(err error) error {
 	return err
 }
 
-// WithFile implements inspect.Database.
+// WithFile implements inspect.Verifiable.
 func (i Inspector) WithFile(fn func(inspect.Original) error) error {
 	s := i.State
 	s.mu.Lock()
@@ -28,10 +28,10 @@ func (i Inspector) WithFile(fn func(inspect.Original) error) error {
 	return i.report(fn(i.original()))
 }
 
-// Verify implements inspect.Database.
+// Verify implements inspect.Verifiable.
 func (i Inspector) Verify(ctx context.Context) error { return inspect.VerifyPages(ctx, i) }
 
-// AddChecksums implements inspect.Database. It blocks the State as Vacuum does.
+// AddChecksums implements inspect.Verifiable. It blocks the State as Vacuum does.
 func (i Inspector) AddChecksums(ctx context.Context) error {
 	s := i.State
 	s.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"github.com/covey-mail/covey"
 	"github.com/covey-mail/covey/directory"
 	"github.com/covey-mail/covey/internal/damage"
+	"github.com/covey-mail/covey/internal/inspect"
 	"github.com/covey-mail/covey/node/admin"
 	"github.com/covey-mail/covey/node/folder"
 	"github.com/covey-mail/covey/node/internal/packing"
@@ -83,7 +84,7 @@ func verifyShard(ctx context.Context, st storage.State) error {
 	if err != nil {
 		return err
 	}
-	return db.Verify(ctx)
+	return db.(inspect.Verifiable).Verify(ctx)
 }
 
 // present reports whether a database file exists. A missing file is recorded as a problem unless

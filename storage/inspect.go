@@ -22,8 +22,10 @@ func Inspect(st State) (inspect.Database, error) {
 	return inspector{s}, nil
 }
 
-// An inspector implements inspect.Database.
+// An inspector implements inspect.Verifiable.
 type inspector struct{ s *shard }
+
+var _ inspect.Verifiable = inspector{}
 
 // original describes the database file. The caller must hold mu.
 func (i inspector) original() inspect.Original {

@@ -44,6 +44,12 @@ type Database interface {
 	Digest(*Copy) (Digest, error)
 	// Check starts a copy that has no marker, and returns the violations of invariants in it.
 	Check(*Copy) ([]error, error)
+}
+
+// A Verifiable is a Database with access to its pages. Every Database of this module is one. The methods
+// cannot be added to Database, which storage.Inspect makes part of the public API.
+type Verifiable interface {
+	Database
 
 	// WithFile calls a function while the state machine is locked, unless that has failed or is closed.
 	WithFile(func(Original) error) error

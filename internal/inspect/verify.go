@@ -15,7 +15,7 @@ import (
 )
 
 // Checksummed reports whether the pages of db have checksums.
-func Checksummed(db Database) (has bool, err error) {
+func Checksummed(db Verifiable) (has bool, err error) {
 	err = db.WithFile(func(o Original) error {
 		has, err = sqlitefile.Checksummed(o.Conn)
 		return err
@@ -24,7 +24,7 @@ func Checksummed(db Database) (has bool, err error) {
 }
 
 // Size returns the bytes in the file of db and in its write-ahead log.
-func Size(db Database) (size int64, err error) {
+func Size(db Verifiable) (size int64, err error) {
 	err = db.WithFile(func(o Original) error {
 		info, err := o.FS.Stat(o.Path)
 		if err != nil {
@@ -51,7 +51,7 @@ func InSteps(ctx context.Context, step func() (done bool, err error)) error {
 
 // VerifyPages reads every page in the file of db; see pagesum.Reader. If a vacuum or a snapshot replaces
 // the file meanwhile, it continues in the new one, which has just been verified in full.
-func VerifyPages(ctx context.Context, db Database) error {
+func VerifyPages(ctx context.Context, db Verifiable) error {
 	scan := pageScan{buf: make([]byte, pagesum.StepSize)}
 	return InSteps(ctx, func() (bool, error) {
 		err := db.WithFile(scan.step)

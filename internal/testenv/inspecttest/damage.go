@@ -21,7 +21,7 @@ func testChecksums(t *testing.T, f fixture) {
 	f.resume()
 	f.wantChecksums(t, false)
 	before := Digest(t, f).Sum()
-	must(t, f.AddChecksums(t.Context()))
+	must(t, f.pages().AddChecksums(t.Context()))
 	if Digest(t, f).Sum() != before {
 		t.Error("the conversion changed the contents")
 	}
@@ -33,10 +33,10 @@ func testChecksums(t *testing.T, f fixture) {
 
 func (f fixture) wantChecksums(t *testing.T, want bool) {
 	t.Helper()
-	if got, err := inspect.Checksummed(f); err != nil || got != want {
+	if got, err := inspect.Checksummed(f.pages()); err != nil || got != want {
 		t.Errorf("got checksums %v, error %v; want %v", got, err, want)
 	}
-	must(t, f.Verify(t.Context()))
+	must(t, f.pages().Verify(t.Context()))
 	if f.Reported() {
 		t.Error("a sound database was reported as damaged")
 	}
@@ -51,7 +51,7 @@ func RunDamage(t *testing.T, open func(t *testing.T, fsys durable.FS, path strin
 		return f
 	}
 	for name, use := range map[string]func(fixture) error{
-		"verify":   func(f fixture) error { return f.Verify(t.Context()) },
+		"verify":   func(f fixture) error { return f.pages().Verify(t.Context()) },
 		"vacuum":   func(f fixture) error { return f.Vacuum(t.Context()) },
 		"snapshot": func(f fixture) error { return Send(f.Snapshot, nil) },
 		"check": func(f fixture) error {
@@ -61,7 +61,7 @@ func RunDamage(t *testing.T, open func(t *testing.T, fsys durable.FS, path strin
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := start(t, durable.OS())
-			must(t, f.AddChecksums(t.Context()))
+			must(t, f.pages().AddChecksums(t.Context()))
 			f.edit(t, func(data []byte) { data[len(data)-100] ^= 1 })
 			f.wantFinding(t, use(f))
 		})
@@ -74,12 +74,12 @@ func RunDamage(t *testing.T, open func(t *testing.T, fsys durable.FS, path strin
 	})
 	t.Run("deleted", func(t *testing.T) {
 		f := start(t, durable.OS())
-		must(t, errors.Join(f.Verify(t.Context()), os.Remove(f.path)))
-		f.wantFinding(t, f.Verify(t.Context()))
+		must(t, errors.Join(f.pages().Verify(t.Context()), os.Remove(f.path)))
+		f.wantFinding(t, f.pages().Verify(t.Context()))
 	})
 	t.Run("receiver", func(t *testing.T) {
 		from, to := start(t, durable.OS()), start(t, badStaging{durable.OS()})
-		must(t, from.AddChecksums(t.Context()))
+		must(t, from.pages().AddChecksums(t.Context()))
 		r, err := to.Restore()
 		must(t, err)
 		defer r.Abort()
@@ -150,3 +150,5 @@ func (f flippingFile) WriteAt(p []byte, offset int64) (int, error) {
 	p[len(p)-1] ^= 1
 	return f.File.WriteAt(p, offset)
 }
+
+func (f fixture) pages() inspect.Verifiable { return f.Database.(inspect.Verifiable) }

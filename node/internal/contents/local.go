@@ -26,7 +26,7 @@ type Local struct {
 	Fits      func(bytes int64) bool // reports whether there is disk space for a copy
 }
 
-func (l Local) database(id covey.ShardID) (inspect.Database, error) {
+func (l Local) database(id covey.ShardID) (inspect.Verifiable, error) {
 	if id == covey.DirectoryShard {
 		return directory.Inspector{State: l.Directory}, nil
 	}
@@ -34,7 +34,11 @@ func (l Local) database(id covey.ShardID) (inspect.Database, error) {
 	if !ok {
 		return nil, covey.Errorf(covey.NotFound, "the node has no replica of shard %d", id)
 	}
-	return storage.Inspect(st)
+	db, err := storage.Inspect(st)
+	if err != nil {
+		return nil, err
+	}
+	return db.(inspect.Verifiable), nil
 }
 
 // Check verifies a copy of a shard's database; see inspect.Check.
@@ -48,7 +52,7 @@ func (l Local) Check(ctx context.Context, id covey.ShardID) ([]error, error) {
 	return found, err
 }
 
-// Verify reads every page and pack of a shard's database in place; see inspect.Database.
+// Verify reads every page and pack of a shard's database in place; see inspect.Verifiable.
 func (l Local) Verify(ctx context.Context, id covey.ShardID) error {
 	db, err := l.database(id)
 	if err != nil {
@@ -59,7 +63,7 @@ func (l Local) Verify(ctx context.Context, id covey.ShardID) error {
 	return err
 }
 
-// AddChecksums rewrites a shard's database with page checksums; see inspect.Database.
+// AddChecksums rewrites a shard's database with page checksums; see inspect.Verifiable.
 func (l Local) AddChecksums(ctx context.Context, id covey.ShardID) error {
 	db, err := l.database(id)
 	if err != nil {

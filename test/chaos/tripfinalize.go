@@ -77,8 +77,8 @@ func (t *trip) finalizeWithoutOne() error {
 	return inOrder(t.addDomain, stop, t.finalize, t.changeSettings, startOld, startNew, catchUp, t.checkKept, enforce)()
 }
 
-// expectOldNotToServe runs the old version until another node has reported it and its ports have been
-// open for a while. It opens them even without a quorum.
+// expectOldNotToServe runs the old version until it exits, as 5507605d does. Earlier releases open their
+// ports even without a quorum, and run until another node has reported them and some time has passed.
 func (t *trip) expectOldNotToServe(h *host) error {
 	started := time.Now()
 	h.logf("starting the old version, which has missed the finalization")
@@ -91,7 +91,7 @@ func (t *trip) expectOldNotToServe(h *host) error {
 	var listening time.Time
 	err := t.await("the old version to be kept out", func() error {
 		served = t.checkNotServing(h, started)
-		if served != nil {
+		if served != nil || !h.running() {
 			return nil
 		}
 		if warning, err := t.c.others(h)[0].conflictWarning(); warning == "" {
@@ -114,6 +114,12 @@ func (t *trip) expectOldNotToServe(h *host) error {
 	})
 	if err := errors.Join(served, err); err != nil {
 		return err
+	}
+	if !h.running() {
+		if !strings.Contains(lastLine(h.logTail()), "has been finalized") {
+			return fmt.Errorf("the old version ended on %s: %s", h.name, h.logTail())
+		}
+		h.crashed.Add(-1)
 	}
 	return t.await("the other nodes to accept mail", func() error { return t.c.ledger.deliveredSince(started) })
 }

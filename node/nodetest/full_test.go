@@ -185,8 +185,10 @@ func TestFullDiskTakesNoCopies(t *testing.T) {
 	copies := func() int { return strings.Count(full.log.String(), "fetching snapshot") }
 	before := copies()
 	c.WaitFor("the others have cut their logs, and offer a copy", func() bool {
-		if err := others[0].Send(user, "on two disks"); err != nil {
-			t.Fatal(err)
+		for range 10 { // the leader keeps sending entries until hundreds are unacknowledged
+			if err := others[0].Send(user, "on two disks"); err != nil {
+				t.Fatal(err)
+			}
 		}
 		return slices.ContainsFunc(others[0].Status().Shards, func(sh admin.Shard) bool {
 			return sh.ID == 1 && slices.ContainsFunc(sh.Replicas, func(r admin.Replica) bool { return r.Node == full.Name() && r.Copying })

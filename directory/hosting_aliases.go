@@ -28,7 +28,7 @@ func (h Hosting) SameDomain(a, b string) bool {
 // what is allowed, so a domain whose alias cannot be read counts as having one.
 func (h Hosting) HasPlan(name string) bool {
 	return h.hasRestricted() && slices.ContainsFunc(h.aliasChain(name), func(name string) bool {
-		_, err := AliasIndex{h.Directory}.AliasOf(name)
+		_, err := AliasIndex(h).AliasOf(name)
 		return err != nil || h.Plan(name).IsSet()
 	})
 }

@@ -114,7 +114,7 @@ long-tests:
 scenarios: pods ci-scenarios
 
 ci-scenarios: long-tests
-	$(RECORD) COVEY_SCENARIOS=1 go test -count=1 -timeout 30m $$(go list ./test/... | grep -v /test/pods)
+	$(RECORD) COVEY_SCENARIOS=1 go test -count=1 -timeout 20m $$(go list ./test/... | grep -v /test/pods)
 	$(RECORD) go test -count=1 -timeout 20m ./node/nodetest -long-only
 
 # All cluster tests with more rounds and with latency assertions, which need an idle

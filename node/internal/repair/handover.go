@@ -68,7 +68,7 @@ func (s *Service) runsOlderVersion(node covey.NodeID) bool {
 
 // stopIfSpared stops a leader whose reads fail, if the others have a quorum. An older version ignores
 // reports, and would return a transferred leadership within seconds. The directory keeps running, because
-// nodes read their own copy whoever leads it.
+// each node reads its own copy, whichever node leads.
 func (s *Service) stopIfSpared(ctx context.Context, g replica.Status, others int) {
 	e := s.cfg.Ledger.all()[g.Group]
 	if g.Group != covey.DirectoryShard && e.inUse && others > len(g.Voters)/2 {
